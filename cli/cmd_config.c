@@ -155,8 +155,8 @@ static int run_reference(const struct cli_call *call) {
 
 // CHECK
 
-static bool take_any(struct rt_config_extra *extra, const char *key, const char *value,
-                     struct rt_why *why) {
+static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                           struct rt_why *why) {
     (void)extra, (void)key, (void)value, (void)why;
     return true;
 }
@@ -191,7 +191,7 @@ static void settings_print(const struct rt_option_table *options,
 }
 
 static void all_settings_print(const struct cli_command *server, const struct cli_call *call) {
-    struct rt_config_extra extra = {.take = take_any};
+    struct rt_config_extra extra = {.take = any_key_accept};
     struct rt_config_source source = {.file = call->argv[1],
                                       .environment = call->environment,
                                       .argc = call->argc - 2,
@@ -209,7 +209,7 @@ static void all_settings_print(const struct cli_command *server, const struct cl
 
 // Runs the server's own startup with `--config FILE [FLAGS]`, up to the point where it would open
 // something.
-static bool server_rehearse(const struct cli_command *server, const struct cli_call *call) {
+static bool server_dry_run(const struct cli_command *server, const struct cli_call *call) {
     const char **arguments = rt_alloc_zero((size_t)call->argc + 1, sizeof(*arguments));
     for (int i = 0; i < call->argc; i++) arguments[i] = i ? call->argv[i] : "--config";
     const struct cli_call rehearsal = {.argc = call->argc,
@@ -247,7 +247,7 @@ static int run_check(const struct cli_call *call) {
                 "meta, and a FILE\n");
         return CLI_USAGE;
     }
-    bool is_good = server_rehearse(server, call);
+    bool is_good = server_dry_run(server, call);
     if (is_good) all_settings_print(server, call);
     printf("# %s: geminga %s %s with this configuration\n", is_good ? "OK" : "FAILED", server->name,
            is_good ? "can start" : "does not start");

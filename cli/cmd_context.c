@@ -86,7 +86,7 @@ static rt_err file_put(struct place *place, const char *name, const char *end,
     return err;
 }
 
-static bool exists(struct place *place, const char *name) {
+static bool context_exists(struct place *place, const char *name) {
     struct rt_buf path = {0};
     bool is_there = false;
     RT_IGNORE(rt_path_exists_now(place->machine, path_of(place, &path, name, ".conf"), &is_there));
@@ -226,7 +226,7 @@ static const char *overruling_variable(const struct cli_call *call, struct rt_by
 
 // Chooses a context. Refuses if a variable would overrule the choice, since the next command may
 // delete something.
-static rt_err context_use(struct place *place, const struct cli_call *call, const char *name) {
+static rt_err context_select(struct place *place, const struct cli_call *call, const char *name) {
     const char *variable = overruling_variable(call, rt_bytes_of(name));
     if (!variable) return file_put(place, "current", "", rt_bytes_of(name));
     return rt_why_set(&place->why, RT_EINVAL,
@@ -263,17 +263,17 @@ static rt_err context_list(struct place *place, const struct cli_call *call) {
     return RT_OK;
 }
 
-static rt_err context_act(struct place *place, const struct cli_call *call) {
+static rt_err context_dispatch(struct place *place, const struct cli_call *call) {
     const char *verb = call->argc ? call->argv[0] : "list",
                *name = call->argc > 1 ? call->argv[1] : "";
     if (strcmp(verb, "list") == 0) return context_list(place, call);
     if (!client_conf_name_is_valid(name))
         return rt_why_set(&place->why, RT_EINVAL, "a name is missing, or not valid: '%s'", name);
     if (strcmp(verb, "save") == 0) return context_save(place, call, name);
-    if (!exists(place, name))
+    if (!context_exists(place, name))
         return rt_why_set(&place->why, RT_ENOTFOUND,
                           "there is no context '%s'; 'geminga context list' lists them", name);
-    if (strcmp(verb, "use") == 0) return context_use(place, call, name);
+    if (strcmp(verb, "use") == 0) return context_select(place, call, name);
     return context_remove(place, call, name);
 }
 
@@ -291,7 +291,7 @@ static int run_context(const struct cli_call *call) {
                      : rt_why_set(&place.why, RT_EINVAL, "HOME is not set");
     if (!err) {
         rt_real_start(place.machine);
-        err = context_act(&place, call);
+        err = context_dispatch(&place, call);
         rt_real_close(place.machine);
     }
     if (err)

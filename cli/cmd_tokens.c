@@ -117,7 +117,7 @@ static rt_err run_pair(struct tool *tool) {
     if (!private_path[0] || !public_path[0])
         return rt_why_set(&tool->why, RT_EINVAL,
                           "--output-private-key and --output-public-key are needed");
-    rt_err err = rt_key_pair_make(&private_key, &public_key);
+    rt_err err = rt_key_pair_generate(&private_key, &public_key);
     if (!err) err = file_write(tool, private_path, RT_FILE_SECRET, rt_buf_bytes(&private_key));
     if (!err) err = file_write(tool, public_path, 0, rt_buf_bytes(&public_key));
     rt_buf_fini(&private_key);
@@ -231,7 +231,7 @@ static rt_err token_read(struct tool *tool, struct rt_buf *token) {
 }
 
 // Prints the part of the token that begins at `at`, and returns the beginning of the next one.
-static const char *part_show(const char *at) {
+static const char *token_part_show(const char *at) {
     struct rt_buf text = {0};
     size_t size = strcspn(at, ".");
     RT_IGNORE(rt_base64_decode(RT_BYTES(at, size), &text));  // token_read has checked it
@@ -244,9 +244,9 @@ static rt_err run_show(struct tool *tool) {
     struct rt_buf token = {0};
     rt_err err = token_read(tool, &token);
     if (!err) {
-        const char *claims = part_show((const char *)token.data);
+        const char *claims = token_part_show((const char *)token.data);
         puts("---");
-        part_show(claims);
+        token_part_show(claims);
     }
     rt_buf_fini(&token);
     return err;
@@ -269,7 +269,7 @@ static rt_err run_validate(struct tool *tool) {
                                  &tool->why);
     if (!err) {
         const char *claims = strchr((const char *)token.data, '.');
-        part_show(claims + 1);
+        token_part_show(claims + 1);
     }
     broker_tokens_close(&tokens);
     rt_arena_fini(&arena);

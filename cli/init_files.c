@@ -108,7 +108,7 @@ static rt_err names_parse(struct init_plan *plan) {
     return RT_OK;
 }
 
-static bool fits_a_file(const char *path) {
+static bool is_config_safe_path(const char *path) {
     return path && path[0] == '/' && !strpbrk(path, ",#\\\r\n");
 }
 
@@ -119,7 +119,7 @@ static rt_err folders_choose(struct init_plan *plan) {
                                          : INIT_SERVICE_DIR;
     if (config->is_secure) {
         plan->folder = init_path_absolute(plan, plan->folder);
-        if (!fits_a_file(plan->folder))
+        if (!is_config_safe_path(plan->folder))
             return rt_why_set(&plan->why, RT_EINVAL,
                               "--config-dir needs a path without comma, # or backslash");
         plan->authority = config->authority[0] ? init_path_absolute(plan, config->authority)
@@ -132,7 +132,7 @@ static rt_err folders_choose(struct init_plan *plan) {
         plan->data_dir = init_path_absolute(plan, config->data_dir);
     else if (plan->is_standalone && strcmp(plan->folder, INIT_SERVICE_DIR) != 0)
         plan->data_dir = init_path(plan, plan->folder, "data");
-    if (fits_a_file(plan->data_dir)) return RT_OK;
+    if (is_config_safe_path(plan->data_dir)) return RT_OK;
     return rt_why_set(&plan->why, RT_EINVAL,
                       "--data-dir needs an absolute path without comma, # or backslash");
 }
@@ -205,7 +205,7 @@ static rt_err existing_data_check(struct init_plan *plan) {
 // it is secured.
 static rt_err files_write(struct init_plan *plan) {
     bool are_current = true;
-    init_texts_make(plan);
+    init_texts_build(plan);
     for (size_t i = 0; i < plan->file_count; i++) {
         rt_err err = existing_file_check(plan, &plan->files[i]);
         if (err) return err;

@@ -40,7 +40,7 @@ struct init_plan {
 };
 
 // init_texts.c
-void init_texts_make(struct init_plan *plan);  // fills `files`
+void init_texts_build(struct init_plan *plan);  // fills `files`
 void init_client_conf_print(const struct init_plan *plan, struct rt_buf *out);
 void init_next_steps_print(const struct init_plan *plan);
 

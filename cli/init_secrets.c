@@ -67,7 +67,7 @@ static rt_err password_get(struct secrets *self, const char **password) {
     struct rt_bytes stored;
     rt_err err = file_read(self, plan->folder, "admin.password", &stored);
     if (!err && !file[0] && !stored.data && !rt_host_input_is_terminal()) {
-        err = cli_broker_secret_make(&self->text, &plan->why);
+        err = cli_broker_secret_generate(&self->text, &plan->why);
         if (err) return err;
         self->text.size = PASSWORD_DIGITS;
         rt_buf_print(&self->text, "\n");
@@ -102,31 +102,31 @@ static rt_err first_users_print(struct secrets *self) {
 
 // Makes a certificate authority. Its subject has random digits, so that one trust store can hold
 // the authorities of two clusters.
-static rt_err issuer_make(struct secrets *self, const char *folder, const struct pair *pair) {
+static rt_err issuer_create(struct secrets *self, const char *folder, const struct pair *pair) {
     struct init_plan *plan = self->plan;
     struct rt_certificate_order order = {.days = AUTHORITY_DAYS};
-    rt_err err = cli_broker_secret_make(&self->text, &plan->why);
+    rt_err err = cli_broker_secret_generate(&self->text, &plan->why);
     if (err) return err;
     order.subject =
         rt_arena_print(&plan->arena, "%s CA %.8s", pair->subject, (const char *)self->text.data);
     rt_buf_clear(&self->text);
-    err = rt_certificate_key_make(&self->text, &plan->why);
+    err = rt_certificate_key_generate(&self->text, &plan->why);
     if (!err) err = text_write(self, folder, pair->issuer_key, INIT_PRIVATE, &order.key);
     if (!err) err = rt_certificate_issue(&order, &self->text, &plan->why);
     return err ? err : text_write(self, folder, pair->issuer, INIT_PUBLIC, NULL);
 }
 
 // Builds the authority's folder under a temporary name, and renames it when it is complete.
-static rt_err authority_make(struct secrets *self) {
+static rt_err authority_create(struct secrets *self) {
     struct init_plan *plan = self->plan;
     const char *draft = rt_arena_print(&plan->arena, "%s.new", self->authority);
     rt_err err = first_users_print(self);
     if (!err) err = init_folder_ensure(plan, draft, INIT_PRIVATE);
     if (!err) err = text_write(self, draft, "first-users.json", INIT_PRIVATE, NULL);
-    if (!err) err = cli_broker_secret_make(&self->text, &plan->why);
+    if (!err) err = cli_broker_secret_generate(&self->text, &plan->why);
     rt_buf_print(&self->text, "\n");
     if (!err) err = text_write(self, draft, "broker.secret", INIT_PRIVATE, NULL);
-    for (size_t i = 0; !err && i < ISSUER_COUNT; i++) err = issuer_make(self, draft, &pairs[i]);
+    for (size_t i = 0; !err && i < ISSUER_COUNT; i++) err = issuer_create(self, draft, &pairs[i]);
     if (err) return err;
     err = rt_path_rename_now(plan->machine, draft, self->authority);
     if (err) return rt_why_set(&plan->why, err, "%s: %s", self->authority, rt_err_text(err));
@@ -152,7 +152,7 @@ static rt_err authority_ensure(struct secrets *self) {
                           "%s is missing. All machines need the same one: run this command on %s "
                           "first, and copy the folder from there",
                           self->authority, plan->hosts[0].name);
-    return authority_make(self);
+    return authority_create(self);
 }
 
 // THE FILES OF THIS MACHINE
@@ -213,7 +213,7 @@ static rt_err pair_ensure(struct secrets *self, const struct pair *pair) {
     err = authority_read(self, pair->issuer, &order.issuer);
     if (!err) err = authority_read(self, pair->issuer_key, &order.issuer_key);
     if (!err && !order.key.data) {
-        err = rt_certificate_key_make(&self->text, &plan->why);
+        err = rt_certificate_key_generate(&self->text, &plan->why);
         if (!err) err = text_write(self, plan->folder, pair->key, INIT_FOR_SERVERS, &order.key);
     }
     if (err) return err;

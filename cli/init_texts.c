@@ -166,7 +166,7 @@ static void standalone_file_add(struct init_plan *plan) {
     text_print(plan, client_security, out);
 }
 
-void init_texts_make(struct init_plan *plan) {
+void init_texts_build(struct init_plan *plan) {
     if (plan->is_standalone) return standalone_file_add(plan);
     if (plan->own < INIT_META_SERVERS) meta_file_add(plan);
     bookie_file_add(plan);

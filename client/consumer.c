@@ -471,7 +471,7 @@ void client_txn_ack(struct client_txn *txn, struct client_consumer *consumer,
     if (consumer->letters) client_dead_letters_forget(consumer->letters, id);
     client_txn_hold(txn);
     if (receiver) client_receiver_ack_in(receiver, id, txn);
-    client_txn_settle(txn, receiver ? CLIENT_OK : CLIENT_CLOSED);
+    client_txn_complete_one(txn, receiver ? CLIENT_OK : CLIENT_CLOSED);
 }
 
 void client_consumer_ack_up_to(struct client_consumer *consumer, const struct client_id *id) {

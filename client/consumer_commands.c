@@ -35,7 +35,7 @@ void client_acks_send(struct client_receiver *receiver) {
     client_prefetch_mark_spent(receiver, ids, count);
 }
 
-static void ack_due(struct rt_timer *timer) {
+static void ack_timer_fire(struct rt_timer *timer) {
     client_acks_send(rt_container_of(timer, struct client_receiver, ack_timer));
 }
 
@@ -161,7 +161,7 @@ static void negative_acks_send(struct client_receiver *receiver, size_t room) {
         redeliver_send(receiver, ids, count, false);
 }
 
-static void negative_acks_due(struct rt_timer *timer) {
+static void negative_acks_fire(struct rt_timer *timer) {
     struct client_receiver *receiver =
         rt_container_of(timer, struct client_receiver, negative_ack_timer);
     uint64_t now = rt_loop_now(receiver->link.client->loop);
@@ -201,8 +201,8 @@ void client_consumer_commands_open(struct client_receiver *receiver) {
     client_acks_init(&receiver->acks, receiver->options->acks_within_batches);
     rt_list_init(&receiver->negative_acks);
     rt_list_init(&receiver->txn_acks);
-    rt_timer_init(&receiver->ack_timer, loop, ack_due, "client.acks");
-    rt_timer_init(&receiver->negative_ack_timer, loop, negative_acks_due, "client.negative_acks");
+    rt_timer_init(&receiver->ack_timer, loop, ack_timer_fire, "client.acks");
+    rt_timer_init(&receiver->negative_ack_timer, loop, negative_acks_fire, "client.negative_acks");
 }
 
 void client_consumer_commands_clear(struct client_receiver *receiver) {

@@ -4,9 +4,9 @@
 
 #define ASSIGNMENT "persistent://pulsar/system/transaction_coordinator_assign"
 
-static void attempt(struct rt_timer *timer);
+static void attempt_fire(struct rt_timer *timer);
 
-static void fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
+static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
     struct client_coordinator_request *self = owner;
     if (!self->connects) return self->fill(self, request_id, command);
     *command = (struct proto_pulsar_command){
@@ -14,7 +14,7 @@ static void fill(void *owner, uint64_t request_id, struct proto_pulsar_command *
         .tc_connect = {.request_id = request_id, .tc_id = self->coordinator}};
 }
 
-static bool is_moving(client_result result) {
+static bool is_retriable(client_result result) {
     return client_result_passes(result) ||
            result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
 }
@@ -28,7 +28,7 @@ static void on_answer(void *owner, client_result result, const char *why,
     bool is_unloaded =
         result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
     uint64_t now_ns = rt_loop_now(self->client->loop), wait_ns = 0;
-    if (!has_connected && !is_moving(result)) return self->done(self, result, why, answer);
+    if (!has_connected && !is_retriable(result)) return self->done(self, result, why, answer);
     // Backs off, except when the coordinator is first found unloaded. If it was loaded before, it
     // is moving, or cannot store anything now.
     if (result && (self->connects || !is_unloaded || self->was_loaded))
@@ -43,9 +43,9 @@ static void on_answer(void *owner, client_result result, const char *why,
     rt_timer_after(&self->timer, wait_ns);
 }
 
-static const struct client_topic_request_events events = {.fill = fill, .done = on_answer};
+static const struct client_topic_request_events events = {.fill = command_fill, .done = on_answer};
 
-static void attempt(struct rt_timer *timer) {
+static void attempt_fire(struct rt_timer *timer) {
     struct client_coordinator_request *self =
         rt_container_of(timer, struct client_coordinator_request, timer);
     client_topic_request_send(self->client, self->assigned, &events, self);
@@ -61,14 +61,14 @@ void client_coordinator_ask(struct client *client, uint64_t coordinator,
         rt_loop_now(client->loop) + client->options.operation_timeout_ms * RT_NS_PER_MS;
     snprintf(self->assigned, sizeof(self->assigned), ASSIGNMENT "-partition-%llu",
              (unsigned long long)coordinator);
-    rt_timer_init(&self->timer, client->loop, attempt, "client.coordinator");
-    attempt(&self->timer);
+    rt_timer_init(&self->timer, client->loop, attempt_fire, "client.coordinator");
+    attempt_fire(&self->timer);
 }
 
 // CHOOSING
 
-static void count_ask(struct client_retried_request *retried,
-                      struct proto_pulsar_command *command) {
+static void count_request_fill(struct client_retried_request *retried,
+                               struct proto_pulsar_command *command) {
     client_partitions_request(retried, ASSIGNMENT, false, command);
 }
 
@@ -92,5 +92,5 @@ void client_coordinator_choose(struct client *client, struct client_coordinator_
     if (client->coordinators)
         client_coordinator_ask(client, client->next_coordinator++ % client->coordinators, self);
     else
-        client_retried_start(&self->count, client, count_ask, on_count);
+        client_retried_start(&self->count, client, count_request_fill, on_count);
 }

@@ -129,7 +129,7 @@ static void load_accept(struct client_credentials *self) {
     self->expires_ns = self->began_ns + lifetime_ns;
 }
 
-static void failure_note(struct client_credentials *self) {
+static void failure_record(struct client_credentials *self) {
     if (!self->err || strcmp(self->why.text, self->load.why.text) != 0)
         rt_log_warn("client", "cannot get a token why=\"%s\"", self->load.why.text);
     self->why = self->load.why;
@@ -142,7 +142,7 @@ static void on_loaded(struct token_load *load, rt_err err) {
     rt_timer_after(&self->serve, 0);
     if (self->closed) return;
     if (err)
-        failure_note(self);
+        failure_record(self);
     else
         load_accept(self);
     self->err = err;

@@ -32,7 +32,7 @@ client_result client_sender_send_entry(struct client_sender *sender,
     if (refusal) return refusal;
     bool is_by_position = client_link_is_ready(&sender->link) && confirms_positions(sender);
     enum client_copy_check check = is_by_position ? CLIENT_BY_POSITION : CLIENT_BY_SEQUENCE;
-    if (client_replicated_entry_make(entry, check, &made)) return CLIENT_INVALID;
+    if (client_replicated_entry_build(entry, check, &made)) return CLIENT_INVALID;
     // A broker closes the connection, which all topics share, if a frame is too large.
     if (made.payload.size > sender->message_size_max ||
         made.head.size + made.payload.size > sender->message_size_max + HEAD_ROOM) {
@@ -73,8 +73,8 @@ client_result client_sender_send_entry(struct client_sender *sender,
 
 // RECEIPTS
 
-static void entry_stored(struct client_sender *sender, struct client_pending_entry *pending,
-                         const struct proto_pulsar_send_receipt *receipt) {
+static void entry_complete(struct client_sender *sender, struct client_pending_entry *pending,
+                           const struct proto_pulsar_send_receipt *receipt) {
     struct client_id id = {.ledger = (int64_t)receipt->message_id.ledger_id,
                            .entry = (int64_t)receipt->message_id.entry_id,
                            .partition = sender->partition,
@@ -82,8 +82,8 @@ static void entry_stored(struct client_sender *sender, struct client_pending_ent
     client_pending_end(sender, pending, CLIENT_OK, &id);
 }
 
-static bool marker_receipt(struct client_sender *sender,
-                           const struct proto_pulsar_send_receipt *receipt) {
+static bool marker_receipt_handle(struct client_sender *sender,
+                                  const struct proto_pulsar_send_receipt *receipt) {
     struct client_pending_entry *first = client_pending_first(sender);
     if (sender->overtaken_markers) {
         sender->overtaken_markers--;
@@ -91,7 +91,7 @@ static bool marker_receipt(struct client_sender *sender,
     }
     if (!first || !first->is_replication_marker || first->sequence != receipt->sequence_id)
         return false;
-    entry_stored(sender, first, receipt);
+    entry_complete(sender, first, receipt);
     return true;
 }
 
@@ -108,8 +108,8 @@ static struct client_pending_entry *first_data_entry(const struct client_sender 
 // but stores markers without checking for duplicates. So a duplicate's receipt may overtake those
 // of earlier markers. These are completed as well: losing a marker only delays a snapshot of
 // replicated subscriptions.
-static bool position_receipt(struct client_sender *sender,
-                             const struct proto_pulsar_send_receipt *receipt) {
+static bool position_receipt_handle(struct client_sender *sender,
+                                    const struct proto_pulsar_send_receipt *receipt) {
     struct client_pending_entry *pending = first_data_entry(sender);
     if (!pending || pending->source_ledger != (int64_t)receipt->sequence_id ||
         pending->source_entry != (int64_t)receipt->highest_sequence_id)
@@ -118,7 +118,7 @@ static bool position_receipt(struct client_sender *sender,
         sender->overtaken_markers++;
         client_pending_end(sender, client_pending_first(sender), CLIENT_OK, &client_no_id);
     }
-    entry_stored(sender, pending, receipt);
+    entry_complete(sender, pending, receipt);
     return true;
 }
 
@@ -126,9 +126,10 @@ bool client_entry_receipt(struct client_sender *sender,
                           const struct proto_pulsar_send_receipt *receipt) {
     struct client_pending_entry *first = client_pending_first(sender);
     if (confirms_positions(sender))
-        return receipt->highest_sequence_id == MARKER_RECEIPT ? marker_receipt(sender, receipt)
-                                                              : position_receipt(sender, receipt);
+        return receipt->highest_sequence_id == MARKER_RECEIPT
+                   ? marker_receipt_handle(sender, receipt)
+                   : position_receipt_handle(sender, receipt);
     if (!first || first->sequence != receipt->sequence_id) return false;
-    entry_stored(sender, first, receipt);
+    entry_complete(sender, first, receipt);
     return true;
 }

@@ -18,7 +18,7 @@ static struct client_fetch *fetch_of(struct client_link *link) {
 }
 
 // Returns the owner for its last callback, or NULL if that callback was already made.
-static struct client_fetch_owner *owner_take(struct client_link *link) {
+static struct client_fetch_owner *owner_detach(struct client_link *link) {
     struct client_fetch_owner *owner = fetch_of(link)->owner;
     fetch_of(link)->owner = NULL;
     return owner;
@@ -52,7 +52,7 @@ static void on_attached(struct client_link *link, const struct proto_pulsar_comm
     bool is_fetch =
         response->type == PROTO_PULSAR_SUCCESS && response->success.has_schema &&
         rt_bytes_equal(response->success.schema.name, RT_BYTES_LITERAL(PROTO_PULSAR_FETCH));
-    struct client_fetch_owner *owner = is_fetch ? NULL : owner_take(link);
+    struct client_fetch_owner *owner = is_fetch ? NULL : owner_detach(link);
     if (owner) owner->unsupported(owner);
     if (is_fetch && fetch_of(link)->is_hurried) hurry_send(link);
 }
@@ -63,7 +63,7 @@ static void on_lost(struct client_link *link) {
 
 // A refusal of CONNECT has no command.
 static void on_failed(struct client_link *link, const struct client_response *response) {
-    struct client_fetch_owner *owner = owner_take(link);
+    struct client_fetch_owner *owner = owner_detach(link);
     if (!owner) return;
     if (response->command &&
         response->result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR)
@@ -79,7 +79,7 @@ static void on_deliver(struct client_link *link, const struct proto_pulsar_comma
     const struct proto_pulsar_id *id = &command->message.message_id;
     if (id->ledger_id != PROTO_PULSAR_FETCH_SUMMARY)
         return owner->arrived(owner, (int64_t)id->ledger_id, (int64_t)id->entry_id, entry);
-    owner_take(link)->finished(owner, rt_slice_bytes(entry));
+    owner_detach(link)->finished(owner, rt_slice_bytes(entry));
 }
 
 static void on_closed(struct client_link *link) {

@@ -36,8 +36,8 @@ static bool is_http_url(const char *url) {
 
 // Returns a parameter under either name, or NULL if it is missing or empty. Java's clients write
 // issuerUrl, and those in C++ and Python issuer_url.
-static const char *param(struct rt_arena *arena, const char *params, const char *name,
-                         const char *other_name) {
+static const char *param_find(struct rt_arena *arena, const char *params, const char *name,
+                              const char *other_name) {
     const char *found = client_auth_param_in(arena, params, name);
     if (!found && other_name) found = client_auth_param_in(arena, params, other_name);
     return found && *found ? found : NULL;
@@ -63,12 +63,12 @@ static rt_err key_locate(const char *given, struct rt_arena *arena,
 
 static rt_err key_parse(const char *params, struct rt_arena *arena,
                         struct oauth2_settings *settings, struct rt_why *why) {
-    const char *given = param(arena, params, "privateKey", "private_key");
+    const char *given = param_find(arena, params, "privateKey", "private_key");
     struct rt_buf form = {0};
     rt_err err = RT_OK;
     if (given)
         err = key_locate(given, arena, settings, why);
-    else if (param(arena, params, "client_id", NULL))
+    else if (param_find(arena, params, "client_id", NULL))
         settings->key = rt_arena_copy(arena, rt_bytes_of(params));
     else
         err = rt_why_set(why, RT_EINVAL, "OAuth2 needs the parameter privateKey");
@@ -97,8 +97,8 @@ static rt_err choice_check(const char *given, const char *name, const char *only
 
 static rt_err issuer_parse(const char *params, struct rt_arena *arena,
                            struct oauth2_settings *settings, struct rt_why *why) {
-    const char *issuer = param(arena, params, "issuerUrl", "issuer_url");
-    const char *path = param(arena, params, "wellKnownMetadataPath", NULL);
+    const char *issuer = param_find(arena, params, "issuerUrl", "issuer_url");
+    const char *path = param_find(arena, params, "wellKnownMetadataPath", NULL);
     if (!issuer)
         return rt_why_set(why, RT_EINVAL,
                           "OAuth2 needs JSON with the parameters issuerUrl and privateKey");
@@ -112,22 +112,23 @@ static rt_err issuer_parse(const char *params, struct rt_arena *arena,
 
 rt_err oauth2_settings_parse(const char *params, struct rt_arena *arena,
                              struct oauth2_settings *settings, struct rt_why *why) {
-    const char *trust = param(arena, params, "trustCertsFilePath", NULL);
+    const char *trust = param_find(arena, params, "trustCertsFilePath", NULL);
     *settings = (struct oauth2_settings){
-        .audience = param(arena, params, "audience", NULL),
-        .scope = param(arena, params, "scope", NULL),
+        .audience = param_find(arena, params, "audience", NULL),
+        .scope = param_find(arena, params, "scope", NULL),
         .tls = {.ca_file = trust ? trust : "/etc/ssl/certs/ca-certificates.crt",
-                .cert_file = param(arena, params, "tlsCertFile", NULL),
-                .key_file = param(arena, params, "tlsKeyFile", NULL),
+                .cert_file = param_find(arena, params, "tlsCertFile", NULL),
+                .key_file = param_find(arena, params, "tlsKeyFile", NULL),
                 .verify_peer = true},
         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
         .read_timeout_ms = READ_TIMEOUT_MS};
-    const char *method = param(arena, params, "tokenEndpointAuthMethod", NULL);
-    const char *connect = param(arena, params, "connectTimeout", NULL);
-    const char *read = param(arena, params, "readTimeout", NULL);
+    const char *method = param_find(arena, params, "tokenEndpointAuthMethod", NULL);
+    const char *connect = param_find(arena, params, "connectTimeout", NULL);
+    const char *read = param_find(arena, params, "readTimeout", NULL);
     rt_err err = issuer_parse(params, arena, settings, why);
     if (!err)
-        err = choice_check(param(arena, params, "type", NULL), "type", "client_credentials", why);
+        err = choice_check(param_find(arena, params, "type", NULL), "type", "client_credentials",
+                           why);
     if (!err) err = choice_check(method, "tokenEndpointAuthMethod", "client_secret_post", why);
     if (!err) err = timeout_parse(connect, &settings->connect_timeout_ms, why);
     if (!err) err = timeout_parse(read, &settings->read_timeout_ms, why);

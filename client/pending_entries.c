@@ -46,7 +46,7 @@ void client_pending_end(struct client_sender *sender, struct client_pending_entr
     sends_describe(pending, result);
     client_sends_end(&pending->sends, result, id);
     pending_free(pending);
-    if (txn) client_txn_settle(txn, result);
+    if (txn) client_txn_complete_one(txn, result);
 }
 
 struct client_pending_entry *client_pending_first(const struct client_sender *sender) {
@@ -101,7 +101,7 @@ void client_pending_write(struct client_sender *sender, struct client_pending_en
 // ENTRIES OF TRANSACTIONS are written once the coordinator knows the topic. Entries behind them
 // wait, too, because a topic gets them in order.
 
-void client_pending_go_on(struct client_sender *sender) {
+void client_pending_continue(struct client_sender *sender) {
     bool is_ready = client_link_is_ready(&sender->link);
     rt_list_each (node, &sender->entries) {
         struct client_pending_entry *pending =
@@ -128,10 +128,10 @@ static void on_joined(struct client_txn_wait *wait, client_result result) {
     struct client_sender *sender = pending->sender;
     pending->awaits = false;
     if (result) client_pending_end(sender, pending, result, &client_no_id);
-    client_pending_go_on(sender);
+    client_pending_continue(sender);
 }
 
-static bool must_wait(struct client_sender *sender, struct client_pending_entry *pending) {
+static bool txn_wait_begin(struct client_sender *sender, struct client_pending_entry *pending) {
     pending->sender = sender;
     pending->wait.joined = on_joined;
     pending->awaits =
@@ -152,6 +152,6 @@ void client_pending_start(struct client_sender *sender, struct client_pending_en
         if (!rt_timer_is_armed(&sender->send_timer))
             rt_timer_at(&sender->send_timer, pending->deadline_ns);
     }
-    if (!must_wait(sender, pending) && client_link_is_ready(&sender->link))
+    if (!txn_wait_begin(sender, pending) && client_link_is_ready(&sender->link))
         client_pending_write(sender, pending);
 }

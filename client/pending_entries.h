@@ -17,7 +17,7 @@ void client_pending_start(struct client_sender *sender, struct client_pending_en
 void client_pending_write(struct client_sender *sender, struct client_pending_entry *pending);
 void client_pending_rewrite(struct client_sender *sender);  // after a reconnect
 // Sends entries that need not wait for the coordinator of a transaction any more.
-void client_pending_go_on(struct client_sender *sender);
+void client_pending_continue(struct client_sender *sender);
 // Completes the messages of an entry and frees it. `id`: the position of its first message.
 void client_pending_end(struct client_sender *sender, struct client_pending_entry *pending,
                         client_result result, const struct client_id *id);

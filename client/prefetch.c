@@ -175,8 +175,8 @@ bool client_prefetch_is_stored(const struct client_receiver *receiver, const str
     return false;
 }
 
-static void spent_note(const struct client_id *id, const struct proto_pulsar_id *ids, size_t count,
-                       int32_t *spent_size) {
+static void spent_size_record(const struct client_id *id, const struct proto_pulsar_id *ids,
+                              size_t count, int32_t *spent_size) {
     for (size_t i = 0; i < count; i++) {
         if ((int64_t)ids[i].ledger_id == id->ledger && (int64_t)ids[i].entry_id == id->entry &&
             !ids[i].ack_set_count)
@@ -190,9 +190,10 @@ void client_prefetch_mark_spent(struct client_receiver *receiver, const struct p
     bool ends_batch = false;
     for (size_t i = 0; i < count; i++) ends_batch |= ids[i].batch_size > 1 && !ids[i].ack_set_count;
     if (!ends_batch) return;
-    spent_note(&receiver->message.id, ids, count, &receiver->spent_size);
+    spent_size_record(&receiver->message.id, ids, count, &receiver->spent_size);
     rt_list_each (node, &receiver->arrivals) {
         struct arrival *arrival = rt_container_of(node, struct arrival, link);
-        if (arrival->redelivery_count) spent_note(&arrival->id, ids, count, &arrival->spent_size);
+        if (arrival->redelivery_count)
+            spent_size_record(&arrival->id, ids, count, &arrival->spent_size);
     }
 }

@@ -150,8 +150,9 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
     }
 }
 
-rt_err client_replicated_entry_make(const struct client_entry *source, enum client_copy_check check,
-                                    struct client_replicated_entry *made) {
+rt_err client_replicated_entry_build(const struct client_entry *source,
+                                     enum client_copy_check check,
+                                     struct client_replicated_entry *made) {
     struct proto_pulsar_entry parts;
     struct rt_buf metadata = {0};
     struct rt_writer w = rt_writer_into(&metadata);

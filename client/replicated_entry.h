@@ -21,7 +21,8 @@ enum client_copy_check { CLIENT_BY_POSITION, CLIENT_BY_SEQUENCE };
 
 // Fails with RT_EPROTO if the entry is malformed, and with RT_ECORRUPT if its checksum is wrong. On
 // success the caller frees `head`.
-rt_err client_replicated_entry_make(const struct client_entry *source, enum client_copy_check check,
-                                    struct client_replicated_entry *made);
+rt_err client_replicated_entry_build(const struct client_entry *source,
+                                     enum client_copy_check check,
+                                     struct client_replicated_entry *made);
 
 #endif

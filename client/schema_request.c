@@ -7,8 +7,8 @@ struct schema_request {
     struct rt_task unsent;
 };
 
-static void end(struct schema_request *self, client_result result, const char *why,
-                struct rt_bytes version) {
+static void request_end(struct schema_request *self, client_result result, const char *why,
+                        struct rt_bytes version) {
     struct client_schema_call *call = self->call;
     rt_free(self);
     call->done(call, result, why, version);
@@ -21,12 +21,12 @@ static void on_answer(struct client_request *request, const struct client_respon
     if (!result && response->command->type != PROTO_PULSAR_GET_OR_CREATE_SCHEMA_RESPONSE)
         result = CLIENT_PROTOCOL;
     if (!result) version = response->command->get_or_create_schema_response.schema_version;
-    end(self, result, response->text, version);
+    request_end(self, result, response->text, version);
 }
 
-static void unsent_run(struct rt_task *task) {
-    end(rt_container_of(task, struct schema_request, unsent), CLIENT_DISCONNECTED,
-        "the producer is not connected", RT_BYTES(NULL, 0));
+static void on_unsent(struct rt_task *task) {
+    request_end(rt_container_of(task, struct schema_request, unsent), CLIENT_DISCONNECTED,
+                "the producer is not connected", RT_BYTES(NULL, 0));
 }
 
 void client_sender_add_schema(struct client_sender *sender,
@@ -36,7 +36,7 @@ void client_sender_add_schema(struct client_sender *sender,
     struct schema_request *self = RT_NEW(struct schema_request);
     self->call = call;
     if (!client_link_is_ready(&sender->link)) {
-        rt_task_init(&self->unsent, unsent_run, "client.schema");
+        rt_task_init(&self->unsent, on_unsent, "client.schema");
         return rt_defer(client->loop, &self->unsent);
     }
     self->request.id = client_next_id(client);

@@ -38,8 +38,8 @@ static void fail_all(struct client_sender *sender, client_result result) {
         client_pending_end(sender, rt_container_of(entries.next, struct client_pending_entry, link),
                            result, &client_no_id);
     client_sends_end(&sends, result, &client_no_id);
-    if (txn) client_txn_settle(txn, result);
-    client_pending_go_on(sender);  // the new ones may wait for entries that have failed
+    if (txn) client_txn_complete_one(txn, result);
+    client_pending_continue(sender);  // the new ones may wait for entries that have failed
 }
 
 // SENDING
@@ -90,7 +90,7 @@ void client_sender_seal(struct client_sender *sender) {
     client_batch_clear(batch);
     rt_timer_cancel(&sender->batch_timer);
     client_pending_start(sender, pending);
-    if (txn) client_txn_settle(txn, CLIENT_OK);  // the entry holds it now
+    if (txn) client_txn_complete_one(txn, CLIENT_OK);  // the entry holds it now
 }
 
 static void batch_due(struct rt_timer *timer) {

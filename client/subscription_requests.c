@@ -24,12 +24,12 @@ static void part_end(struct client_combined_call *combined) {
         ended.more->done(ended.more, ended.result, ended.has_more);
 }
 
-static void combined_end(struct rt_timer *timer) {
+static void combined_end_fire(struct rt_timer *timer) {
     part_end(rt_container_of(timer, struct client_combined_call, later));
 }
 
 void client_combined_call_end_later(struct client_combined_call *combined, struct rt_loop *loop) {
-    rt_timer_init(&combined->later, loop, combined_end, "client.combined_call");
+    rt_timer_init(&combined->later, loop, combined_end_fire, "client.combined_call");
     rt_timer_after(&combined->later, 0);
 }
 
@@ -72,7 +72,7 @@ void client_store_requests_fail(struct client_receiver *receiver) {
 
 // After a successful seek the broker either disconnects the consumer, or continues at the new
 // position.
-static void sought(struct subscription_request *pending) {
+static void seek_apply(struct subscription_request *pending) {
     struct client_receiver *receiver = pending->receiver;
     bool is_by_time = pending->kind == ASK_SEEK_TIME;
     receiver->has_last = receiver->assembly.has_newest = false;
@@ -138,7 +138,8 @@ static void answered(struct client_request *request, const struct client_respons
     struct subscription_request *pending =
         rt_container_of(request, struct subscription_request, request);
     client_result result = response->result;
-    if (!result && (pending->kind == ASK_SEEK || pending->kind == ASK_SEEK_TIME)) sought(pending);
+    if (!result && (pending->kind == ASK_SEEK || pending->kind == ASK_SEEK_TIME))
+        seek_apply(pending);
     if (!result && pending->kind == ASK_STORE && !confirms_storing(response->command))
         return request_end(
             pending, CLIENT_PROTOCOL,
@@ -205,7 +206,7 @@ static void command_fill(const struct subscription_request *pending, uint64_t ti
     }
 }
 
-static void no_connection(struct rt_timer *timer) {
+static void no_connection_fire(struct rt_timer *timer) {
     request_end(rt_container_of(timer, struct subscription_request, later), CLIENT_DISCONNECTED,
                 "the topic is not connected now");
 }
@@ -223,7 +224,7 @@ void client_receiver_ask(struct client_receiver *receiver,
     pending->request.id = client_next_id(client);
     combined->left++;
     rt_list_push_back(&receiver->requests, &pending->link);
-    rt_timer_init(&pending->later, client->loop, no_connection, "client.subscription_request");
+    rt_timer_init(&pending->later, client->loop, no_connection_fire, "client.subscription_request");
     if (!client_link_is_ready(&receiver->link)) {
         rt_timer_after(&pending->later, 0);
         return;

@@ -89,7 +89,7 @@ static void on_discovery(struct rt_http_client *http, rt_err err) {
     token_request(load);
 }
 
-static void issuer_ask(struct token_load *load) {
+static void issuer_request(struct token_load *load) {
     if (load->endpoint) return token_request(load);
     request_start(load, load->oauth2->discovery_url, (struct rt_bytes){0}, on_discovery);
 }
@@ -107,7 +107,7 @@ static void on_file(struct rt_work *work) {
     struct token_load *load = rt_container_of(work, struct token_load, work);
     if (load->is_canceled) return load->done(load, RT_ECANCELED);
     if (load->file_err) return load->done(load, RT_EACCESS);
-    if (!load->path) return issuer_ask(load);
+    if (!load->path) return issuer_request(load);
     load->token.text = client_auth_token_trim(rt_buf_bytes(&load->file));
     if (load->token.text.size) return load->done(load, RT_OK);
     load->done(load, rt_why_set(&load->why, RT_EACCESS, "%s has no token", load->path));
@@ -117,7 +117,7 @@ void token_load_start(struct token_load *load) {
     assert(!load->is_requesting && !load->is_canceled);
     rt_arena_clear(&load->arena);
     load->why.text[0] = '\0';
-    if (!load->path && !load->oauth2->key_path) return issuer_ask(load);
+    if (!load->path && !load->oauth2->key_path) return issuer_request(load);
     rt_work_submit(&load->work, load->loop, file_read, on_file, "client.token_file");
 }
 

@@ -14,9 +14,9 @@ struct client_topic_request {
 
 // REQUESTS
 
-static void look_up(struct client_topic_request *self);
+static void lookup_start(struct client_topic_request *self);
 
-static void end(struct client_topic_request *self, const struct client_response *response) {
+static void request_end(struct client_topic_request *self, const struct client_response *response) {
     const struct client_topic_request_events *events = self->events;
     void *owner = self->owner;
     rt_free(self);
@@ -26,12 +26,12 @@ static void end(struct client_topic_request *self, const struct client_response 
 static void on_answer(struct client_request *request, const struct client_response *response) {
     struct client_topic_request *self =
         rt_container_of(request, struct client_topic_request, request);
-    if (!self->topic) return end(self, response);
+    if (!self->topic) return request_end(self, response);
     struct client_topic_place *place = client_place_find(self->client, self->topic);
     if (response->result && place) client_place_forget(self->client, place);
     if (response->result && response->result != CLIENT_TIMED_OUT && self->is_remembered)
-        return look_up(self);
-    end(self, response);
+        return lookup_start(self);
+    request_end(self, response);
 }
 
 static void ask(struct client_topic_request *self, const struct client_place *place) {
@@ -47,12 +47,12 @@ static void on_found(struct client_lookup *lookup, const struct client_response 
                      const struct client_place *place) {
     struct client_topic_request *self =
         rt_container_of(lookup, struct client_topic_request, lookup);
-    if (!place || !self->events->fill) return end(self, response);
+    if (!place || !self->events->fill) return request_end(self, response);
     client_place_remember(self->client, self->topic, place);
     ask(self, place);
 }
 
-static void look_up(struct client_topic_request *self) {
+static void lookup_start(struct client_topic_request *self) {
     self->is_remembered = false;
     client_lookup_start(&self->lookup, self->client, self->topic, NULL, on_found);
 }
@@ -70,7 +70,7 @@ struct client_topic_request *client_topic_request_send(
     if (known)
         ask(self, &(struct client_place){.address = known->address, .target = known->target});
     else
-        look_up(self);
+        lookup_start(self);
     return self;
 }
 

@@ -44,8 +44,8 @@ static void txn_free(struct client_txn *txn) {
     rt_free(txn);
 }
 
-static void new_fill(struct client_coordinator_request *request, uint64_t id,
-                     struct proto_pulsar_command *command) {
+static void new_txn_fill(struct client_coordinator_request *request, uint64_t id,
+                         struct proto_pulsar_command *command) {
     const struct client_txn *txn = rt_container_of(request, const struct client_txn, request);
     *command = (struct proto_pulsar_command){.type = PROTO_PULSAR_NEW_TXN,
                                              .new_txn = {.request_id = id,
@@ -76,15 +76,15 @@ void client_txn_begin(struct client *client, struct client_txn_beginning *beginn
     txn->timeout_ms = beginning->timeout_ms ? beginning->timeout_ms : TIMEOUT_MS;
     txn->beginning = beginning;
     client->user_count++;
-    txn->request.fill = new_fill;
+    txn->request.fill = new_txn_fill;
     txn->request.done = on_begun;
     client_coordinator_choose(client, &txn->request);
 }
 
 // ENDING
 
-static void end_fill(struct client_coordinator_request *request, uint64_t id,
-                     struct proto_pulsar_command *command) {
+static void end_txn_fill(struct client_coordinator_request *request, uint64_t id,
+                         struct proto_pulsar_command *command) {
     struct client_txn *txn = rt_container_of(request, struct client_txn, request);
     txn->ends++;
     *command = (struct proto_pulsar_command){
@@ -118,11 +118,11 @@ static void on_ended(struct client_coordinator_request *request, client_result r
         call->done(call, result, why);
 }
 
-static void maybe_end(struct client_txn *txn) {
+static void end_if_ready(struct client_txn *txn) {
     if (!txn->ending || txn->is_ending || txn->pending || txn->joining) return;
     txn->is_ending = true;
     if (txn->failure) txn->commits = false;
-    txn->request.fill = end_fill;
+    txn->request.fill = end_txn_fill;
     txn->request.done = on_ended;
     client_coordinator_ask(txn->client, txn->most, &txn->request);
 }
@@ -130,23 +130,23 @@ static void maybe_end(struct client_txn *txn) {
 void client_txn_commit(struct client_txn *txn, struct client_call *call) {
     txn->ending = call;
     txn->commits = true;
-    maybe_end(txn);
+    end_if_ready(txn);
 }
 
 void client_txn_abort(struct client_txn *txn, struct client_call *call) {
     txn->ending = call;
     txn->failure = CLIENT_OK;  // does not matter any more
-    maybe_end(txn);
+    end_if_ready(txn);
 }
 
 void client_txn_hold(struct client_txn *txn) {
     txn->pending++;
 }
 
-void client_txn_settle(struct client_txn *txn, client_result result) {
+void client_txn_complete_one(struct client_txn *txn, client_result result) {
     txn->pending--;
     if (result && !txn->failure && (!txn->ending || txn->commits)) txn->failure = result;
-    maybe_end(txn);
+    end_if_ready(txn);
 }
 
 // TOPICS AND SUBSCRIPTIONS
@@ -200,7 +200,7 @@ static void on_joined(struct client_coordinator_request *request, client_result 
         wait->joined(wait, result);
     }
     txn->joining--;
-    maybe_end(txn);
+    end_if_ready(txn);
 }
 
 bool client_txn_join(struct client_txn *txn, const char *topic, const char *subscription,

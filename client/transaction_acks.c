@@ -19,7 +19,7 @@ static void ack_end(struct txn_ack *ack, client_result result) {
     rt_list_remove(&ack->link);
     rt_free(ack->ids);
     rt_free(ack);
-    client_txn_settle(txn, result);
+    client_txn_complete_one(txn, result);
 }
 
 void client_transaction_acks_end(struct client_receiver *receiver) {
@@ -78,7 +78,7 @@ static void on_joined(struct client_txn_wait *wait, client_result result) {
         ack_send(ack);
 }
 
-static void ids_take(struct txn_ack *ack, const struct client_id *id) {
+static void ids_collect(struct txn_ack *ack, const struct client_id *id) {
     struct client_receiver *receiver = ack->receiver;
     struct client_chunked_message *chunked =
         id->is_chunked ? client_chunk_assembly_find(&receiver->assembly, id) : NULL;
@@ -94,7 +94,7 @@ void client_receiver_ack_in(struct client_receiver *receiver, const struct clien
     ack->receiver = receiver;
     ack->txn = txn;
     ack->wait.joined = on_joined;
-    ids_take(ack, id);
+    ids_collect(ack, id);
     client_txn_hold(txn);
     rt_list_push_back(&receiver->txn_acks, &ack->link);
     if (client_txn_join(txn, receiver->link.topic, receiver->options->subscription, &ack->wait))

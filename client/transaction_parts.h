@@ -18,8 +18,8 @@ struct client_txn_wait {
 bool client_txn_join(struct client_txn *txn, const char *topic, const char *subscription,
                      struct client_txn_wait *wait);
 // Records that a message or acknowledgement is under way. The transaction ends only after
-// client_txn_settle.
+// client_txn_complete_one.
 void client_txn_hold(struct client_txn *txn);
-void client_txn_settle(struct client_txn *txn, client_result result);
+void client_txn_complete_one(struct client_txn *txn, client_result result);
 
 #endif

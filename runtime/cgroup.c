@@ -26,7 +26,7 @@ struct place {
 // TEXT
 
 // Returns the text up to the next separator, and removes both from `rest`.
-static struct rt_bytes field_take(struct rt_bytes *rest, char separator) {
+static struct rt_bytes field_next(struct rt_bytes *rest, char separator) {
     const uint8_t *end = memchr(rest->data, separator, rest->size);
     struct rt_bytes field = {rest->data, end ? (size_t)(end - rest->data) : rest->size};
     size_t taken = field.size + (end != NULL);
@@ -40,7 +40,7 @@ static bool is_text(struct rt_bytes bytes, const char *text) {
 
 static bool is_listed(struct rt_bytes list, const char *name) {
     while (list.size) {
-        if (is_text(field_take(&list, ','), name)) return true;
+        if (is_text(field_next(&list, ','), name)) return true;
     }
     return false;
 }
@@ -53,8 +53,8 @@ static uint64_t number_of(const char *text) {
 // Returns the number of the line "NAME NUMBER", or 0.
 static uint64_t number_named(const char *text, const char *name) {
     for (struct rt_bytes rest = rt_bytes_of(text); rest.size;) {
-        struct rt_bytes line = field_take(&rest, '\n');
-        if (is_text(field_take(&line, ' '), name) && line.size)
+        struct rt_bytes line = field_next(&rest, '\n');
+        if (is_text(field_next(&line, ' '), name) && line.size)
             return number_of((const char *)line.data);
     }
     return 0;
@@ -66,9 +66,9 @@ static uint64_t number_named(const char *text, const char *name) {
 // it finds the line of version 2, which has no controllers.
 static bool group_find(const char *groups, const char *controller, struct rt_bytes *path) {
     for (struct rt_bytes rest = rt_bytes_of(groups); rest.size;) {
-        *path = field_take(&rest, '\n');
-        (void)field_take(path, ':');
-        struct rt_bytes controllers = field_take(path, ':');
+        *path = field_next(&rest, '\n');
+        (void)field_next(path, ':');
+        struct rt_bytes controllers = field_next(path, ':');
         if (path->size && (controller ? is_listed(controllers, controller) : !controllers.size))
             return true;
     }
@@ -78,11 +78,11 @@ static bool group_find(const char *groups, const char *controller, struct rt_byt
 // A line is "ID PARENT DEVICE ROOT POINT OPTIONS [TAGS] - TYPE SOURCE OPTIONS".
 static bool mount_parse(struct rt_bytes line, const char *controller, struct rt_bytes *root,
                         struct rt_bytes *point) {
-    for (unsigned i = 0; i < 4; i++) *root = field_take(&line, ' ');
-    *point = field_take(&line, ' ');
-    while (line.size && !is_text(field_take(&line, ' '), "-")) continue;
-    if (!is_text(field_take(&line, ' '), controller ? "cgroup" : "cgroup2")) return false;
-    (void)field_take(&line, ' ');
+    for (unsigned i = 0; i < 4; i++) *root = field_next(&line, ' ');
+    *point = field_next(&line, ' ');
+    while (line.size && !is_text(field_next(&line, ' '), "-")) continue;
+    if (!is_text(field_next(&line, ' '), controller ? "cgroup" : "cgroup2")) return false;
+    (void)field_next(&line, ' ');
     return !controller || is_listed(line, controller);
 }
 
@@ -97,11 +97,11 @@ static bool path_below(struct rt_bytes root, struct rt_bytes path, struct rt_byt
     return !below->size || (below->data[0] == '/' && !is_outside);
 }
 
-static struct place place_find(struct reading *reading, const char *controller) {
+static struct place cgroup_dir_find(struct reading *reading, const char *controller) {
     struct rt_bytes path, root, point, below;
     if (!group_find(reading->groups, controller, &path)) return (struct place){0};
     for (struct rt_bytes rest = rt_bytes_of(reading->mounts); rest.size;) {
-        if (!mount_parse(field_take(&rest, '\n'), controller, &root, &point)) continue;
+        if (!mount_parse(field_next(&rest, '\n'), controller, &root, &point)) continue;
         if (!path_below(root, path, &below) || point.size + below.size > PATH_SIZE_MAX) continue;
         const char *text =
             rt_arena_print(&reading->arena, "%.*s%.*s", (int)point.size, (const char *)point.data,
@@ -112,18 +112,19 @@ static struct place place_find(struct reading *reading, const char *controller) 
 }
 
 // A controller belongs to one hierarchy. It is in version 2 unless version 1 has it.
-static struct place place_of(struct reading *reading, const char *controller) {
-    struct place place = place_find(reading, controller);
-    return place.path ? place : place_find(reading, NULL);
+static struct place cgroup_dir_of(struct reading *reading, const char *controller) {
+    struct place place = cgroup_dir_find(reading, controller);
+    return place.path ? place : cgroup_dir_find(reading, NULL);
 }
 
-static bool place_ascend(struct place *place) {
+static bool cgroup_dir_ascend(struct place *place) {
     if (place->size == place->top_size) return false;
     while (place->path[--place->size] != '/') continue;
     return true;
 }
 
-static const char *text_in(struct reading *reading, const struct place *place, const char *name) {
+static const char *file_text_read(struct reading *reading, const struct place *place,
+                                  const char *name) {
     const char *path =
         rt_arena_print(&reading->arena, "%.*s/%s", (int)place->size, place->path, name);
     return reading->files->read(reading->files, path, &reading->arena);
@@ -132,9 +133,10 @@ static const char *text_in(struct reading *reading, const struct place *place, c
 // CPU
 
 static double quota_in(struct reading *reading, const struct place *place) {
-    const char *quota = text_in(reading, place, place->is_v2 ? "cpu.max" : "cpu.cfs_quota_us");
+    const char *quota =
+        file_text_read(reading, place, place->is_v2 ? "cpu.max" : "cpu.cfs_quota_us");
     const char *space = strchr(quota, ' ');  // version 2: "QUOTA PERIOD"
-    uint64_t period = !place->is_v2 ? number_of(text_in(reading, place, "cpu.cfs_period_us"))
+    uint64_t period = !place->is_v2 ? number_of(file_text_read(reading, place, "cpu.cfs_period_us"))
                       : space       ? number_of(space + 1)
                                     : 0;
     return period ? (double)number_of(quota) / (double)period : 0;
@@ -142,15 +144,16 @@ static double quota_in(struct reading *reading, const struct place *place) {
 
 // Version 1 counts time in a controller of its own, which may have a hierarchy of its own.
 static double cpu_s_read(struct reading *reading, unsigned levels_up) {
-    struct place place = place_of(reading, "cpuacct");
+    struct place place = cgroup_dir_of(reading, "cpuacct");
     if (!place.path) return 0;
-    while (levels_up-- && place_ascend(&place)) continue;
-    if (!place.is_v2) return (double)number_of(text_in(reading, &place, "cpuacct.usage")) / 1e9;
-    return (double)number_named(text_in(reading, &place, "cpu.stat"), "usage_usec") / 1e6;
+    while (levels_up-- && cgroup_dir_ascend(&place)) continue;
+    if (!place.is_v2)
+        return (double)number_of(file_text_read(reading, &place, "cpuacct.usage")) / 1e9;
+    return (double)number_named(file_text_read(reading, &place, "cpu.stat"), "usage_usec") / 1e6;
 }
 
 static void cpu_read(struct reading *reading, struct rt_cgroup *group) {
-    struct place place = place_of(reading, "cpu");
+    struct place place = cgroup_dir_of(reading, "cpu");
     unsigned limiting_level = 0;
     for (unsigned level = 0; place.path && level < DEPTH_MAX; level++) {
         double cpus = quota_in(reading, &place);
@@ -158,7 +161,7 @@ static void cpu_read(struct reading *reading, struct rt_cgroup *group) {
             group->cpus = cpus;
             limiting_level = level;
         }
-        if (!place_ascend(&place)) break;
+        if (!cgroup_dir_ascend(&place)) break;
     }
     group->cpu_s = cpu_s_read(reading, limiting_level);
 }
@@ -175,21 +178,21 @@ static uint64_t lower_limit(uint64_t a, uint64_t b) {
 // until it is of no use.
 static uint64_t memory_limit_in(struct reading *reading, const struct place *place) {
     if (!place->is_v2)
-        return lower_limit(number_of(text_in(reading, place, "memory.limit_in_bytes")), 0);
-    return lower_limit(number_of(text_in(reading, place, "memory.max")),
-                       number_of(text_in(reading, place, "memory.high")));
+        return lower_limit(number_of(file_text_read(reading, place, "memory.limit_in_bytes")), 0);
+    return lower_limit(number_of(file_text_read(reading, place, "memory.max")),
+                       number_of(file_text_read(reading, place, "memory.high")));
 }
 
 static void memory_read(struct reading *reading, struct rt_cgroup *group) {
-    struct place place = place_of(reading, "memory"), limiting = place;
+    struct place place = cgroup_dir_of(reading, "memory"), limiting = place;
     if (!place.path) return;
     for (unsigned level = 0; level < DEPTH_MAX; level++) {
         uint64_t bytes = lower_limit(group->memory_limit_bytes, memory_limit_in(reading, &place));
         if (bytes != group->memory_limit_bytes) limiting = place;
         group->memory_limit_bytes = bytes;
-        if (!place_ascend(&place)) break;
+        if (!cgroup_dir_ascend(&place)) break;
     }
-    const char *stat = text_in(reading, &limiting, "memory.stat");
+    const char *stat = file_text_read(reading, &limiting, "memory.stat");
     group->memory_bytes = number_named(stat, place.is_v2 ? "anon" : "total_rss");
     // Version 1 also tells the limit of ancestors that the process cannot see.
     group->memory_limit_bytes =

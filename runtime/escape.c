@@ -2,7 +2,7 @@
 
 #include "runtime/utf8.h"
 
-static bool is_obeyed(uint32_t code) {
+static bool is_display_control(uint32_t code) {
     // From U+2028: separators of lines and paragraphs, then embeddings and overrides of direction.
     return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x2028 && code <= 0x202e) ||
            (code >= 0x2066 && code <= 0x2069);
@@ -14,7 +14,7 @@ void rt_escape_text(struct rt_buf *out, struct rt_bytes text, bool has_lines) {
         size_t size = rt_utf8_decode(text, &code);
         if (size == 0) {
             rt_buf_print(out, "\\x%02x", text.data[0]);
-        } else if (!is_obeyed(code) || (has_lines && (code == '\n' || code == '\t'))) {
+        } else if (!is_display_control(code) || (has_lines && (code == '\n' || code == '\t'))) {
             rt_buf_append(out, RT_BYTES(text.data, size));
         } else if (code == '\n' || code == '\r' || code == '\t') {
             rt_buf_print(out, "\\%c", code == '\n' ? 'n' : code == '\r' ? 'r' : 't');
@@ -42,7 +42,7 @@ void rt_escape_shell_word(struct rt_buf *out, struct rt_bytes text) {
     while (text.size > 0) {
         uint32_t code = 0;
         size_t size = rt_utf8_decode(text, &code);
-        if (size == 0 || is_obeyed(code)) {
+        if (size == 0 || is_display_control(code)) {
             size = size ? size : 1;
             rt_buf_print(out, "'$'");
             for (size_t i = 0; i < size; i++) rt_buf_print(out, "\\x%02x", text.data[i]);

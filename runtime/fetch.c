@@ -10,7 +10,7 @@ static const struct rt_fetch_backend *backend_of(const struct rt_loop *loop) {
     return rt_loop_machine(loop)->backend->fetches;
 }
 
-static void task_run(struct rt_task *task) {
+static void on_fetch_done(struct rt_task *task) {
     struct rt_fetch *fetch = rt_container_of(task, struct rt_fetch, task);
     fetch->done(fetch, fetch->err);
 }
@@ -26,7 +26,7 @@ void rt_fetch_start(struct rt_fetch *fetch, struct rt_loop *loop) {
     fetch->transfer = NULL;
     fetch->err = RT_OK;
     fetch->canceled = false;
-    rt_task_init(&fetch->task, task_run, "fetch");
+    rt_task_init(&fetch->task, on_fetch_done, "fetch");
     backend_of(loop)->start(fetch);
 }
 

@@ -31,7 +31,7 @@ void rt_proxy_accept(struct rt_conn *conn, struct rt_incoming *incoming) {
 }
 
 // Called when the peer's address will not change any more.
-static void peer_settle(struct rt_conn *conn) {
+static void peer_confirm(struct rt_conn *conn) {
     if (!conn->proxy.awaits_peer) return;
     conn->proxy.awaits_peer = false;
     if (conn->events->on_peer && conn->state < CONN_CLOSING) conn->events->on_peer(conn);
@@ -47,7 +47,7 @@ static void header_apply(struct rt_conn *conn, const struct rt_proxy_header *hea
     if (!upper) return;
     upper->is_local = false;
     memcpy(upper->peer, conn->peer, sizeof(upper->peer));
-    if (!is_believed || !rt_proxy_is_trusted(conn->proxy.trusted, conn->peer)) peer_settle(upper);
+    if (!is_believed || !rt_proxy_is_trusted(conn->proxy.trusted, conn->peer)) peer_confirm(upper);
 }
 
 static rt_err header_check(const struct rt_conn *conn, enum rt_proxy_header_result result) {
@@ -80,7 +80,7 @@ static bool header_begin(struct rt_conn *conn) {
         conn->proxy.skip_size = (uint32_t)size;
         header_apply(conn, &header);
     }
-    peer_settle(conn);
+    peer_confirm(conn);
     return true;
 }
 

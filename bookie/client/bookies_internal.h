@@ -121,7 +121,7 @@ struct bookies {
     struct rt_log_limit log_limit;
     struct bookies_stats stats;
     uint64_t slow_until_ns;            // the latest of any peer
-    struct ledger_topology *topology;  // NULL: bookies_locate was not called
+    struct ledger_topology *topology;  // NULL: bookies_set_topology was not called
     const char *host;
     struct bookies_traffic traffic;
 };
@@ -144,7 +144,7 @@ size_t bookies_peer_pending(const struct bookies_peer *peer, size_t size);
 void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result);
 
 // slow.c
-void bookies_peer_added(struct bookies_peer *peer, uint64_t started_ns);
+void bookies_peer_record_add(struct bookies_peer *peer, uint64_t started_ns);
 void bookies_peer_heard(struct bookies_peer *peer, uint64_t now);
 void bookies_peer_unanswered(struct bookies_peer *peer, uint64_t started_ns);
 

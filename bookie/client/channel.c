@@ -154,7 +154,7 @@ static void call_answer(struct bookies_call *call, const struct proto_bk_respons
     if (response->kind == PROTO_BK_BATCH_READ) peer->batch = BATCH_SERVED;
     if (result == BOOKIES_OK && lacks_body && !call->may_lack_body) result = BOOKIES_FAILED;
     if (result == BOOKIES_OK && response->kind == PROTO_BK_ADD && !call->is_bulk)
-        bookies_peer_added(peer, call->started_ns);
+        bookies_peer_record_add(peer, call->started_ns);
     call_free(call);
     if (!op) return;
     bookies_peer_ended(peer, result);

@@ -19,9 +19,9 @@ void ledger_client_pause(struct ledger_client *client);
 bool ledger_client_resume(struct ledger_client *client);
 
 // Appends a struct ledger_cut_end for each open ledger that this client writes.
-void ledger_client_ends(const struct ledger_client *client, struct rt_buf *ends);
-// Like ledger_client_ends, but only for the ledgers that were created or have grown since the last
-// call.
+void ledger_client_list_ends(const struct ledger_client *client, struct rt_buf *ends);
+// Like ledger_client_list_ends, but only for the ledgers that were created or have grown since the
+// last call.
 void ledger_client_take_grown(struct ledger_client *client, struct rt_buf *ends);
 
 enum ledger_growth {

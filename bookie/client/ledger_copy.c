@@ -21,8 +21,8 @@ static void fail(struct ledger_open *open, rt_err err) {
                                         (long long)open->id, reason));
 }
 
-static bool has_identity(const struct proto_ledger_metadata *stored,
-                         const struct proto_ledger_metadata *wanted) {
+static bool has_same_identity(const struct proto_ledger_metadata *stored,
+                              const struct proto_ledger_metadata *wanted) {
     return stored->has_ctime == wanted->has_ctime && stored->ctime_ms == wanted->ctime_ms &&
            stored->digest == wanted->digest && rt_bytes_equal(stored->password, wanted->password);
 }
@@ -33,7 +33,7 @@ static bool has_identity(const struct proto_ledger_metadata *stored,
 static rt_err takeover_apply(struct ledger_update *update) {
     const struct opening *self = rt_container_of(update, struct opening, update);
     struct proto_ledger_metadata *next = &update->next;
-    if (!has_identity(next, self->open->metadata)) return RT_EINVAL;
+    if (!has_same_identity(next, self->open->metadata)) return RT_EINVAL;
     if (next->state == PROTO_LEDGER_CLOSED) {
         bool is_ours = next->last_entry == self->end.last_entry && next->length == self->end.length;
         return is_ours ? RT_EEXIST : RT_ELOCKED;
@@ -72,8 +72,8 @@ static void on_read(struct ledger_store_op *op, rt_err err) {
 
 // Builds the metadata of a copy from those of the original, which may be an archived ledger or a
 // copy itself, and in an old format names no digest type.
-static struct proto_ledger_metadata metadata_of(const struct ledger_copy *copy, uint64_t token,
-                                                struct rt_arena *arena) {
+static struct proto_ledger_metadata metadata_build(const struct ledger_copy *copy, uint64_t token,
+                                                   struct rt_arena *arena) {
     const struct proto_ledger_metadata *original = copy->original;
     struct proto_ledger_custom *custom =
         rt_arena_zero(arena, original->custom_count + 1, sizeof(*custom));
@@ -115,7 +115,7 @@ void ledger_copy_open(struct ledger_client *client, struct ledger_open *open,
     while (!copy->closes && !self->token)
         rt_machine_entropy(rt_loop_machine(client->loop), &self->token, sizeof(self->token));
     open->metadata = rt_arena_zero(&open->arena, 1, sizeof(*open->metadata));
-    *open->metadata = metadata_of(copy, self->token, &open->arena);
+    *open->metadata = metadata_build(copy, self->token, &open->arena);
     ledger_store_read(client->options.store, &self->op, open->id, &open->arena, NULL, on_read);
 }
 

@@ -24,7 +24,7 @@ static void end_append(const struct ledger *ledger, struct rt_buf *ends) {
     rt_buf_append(ends, RT_BYTES(&end, sizeof(end)));
 }
 
-void ledger_client_ends(const struct ledger_client *client, struct rt_buf *ends) {
+void ledger_client_list_ends(const struct ledger_client *client, struct rt_buf *ends) {
     rt_list_each (link, &client->ledgers) {
         const struct ledger *ledger = rt_container_of(link, struct ledger, link);
         if (ledger->writer && !ledger->recovers) end_append(ledger, ends);

@@ -44,7 +44,7 @@ static void filling_end(struct ledger_filling *self, rt_err err) {
 
 // Ends the fill and returns true after an error, or if it was abandoned. RT_ENOTFOUND counts as
 // success: the ledger was deleted.
-static bool has_ended(struct ledger_filling *self, rt_err err, const char *step) {
+static bool end_if_failed(struct ledger_filling *self, rt_err err, const char *step) {
     self->is_at_store = false;
     if (self->fill && !err) return false;
     if (self->fill) rt_why_write(&self->fill->why, "%s: %s", step, rt_err_text(err));
@@ -60,15 +60,15 @@ static void metadata_write(struct ledger_filling *self, ledger_store_done_fn *do
 
 // THE END
 
-static void on_placed(struct ledger_store_op *op, rt_err err) {
+static void on_ensemble_written(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
-    if (!has_ended(self, err, "writing its metadata")) filling_end(self, RT_OK);
+    if (!end_if_failed(self, err, "writing its metadata")) filling_end(self, RT_OK);
 }
 
 static void ensemble_write(struct ledger_filling *self) {
     ledger_metadata_put(&self->named, &self->arena, 0, self->bookies);
     ledger_custom_set(&self->named, LEDGER_ARCHIVE_KEY, NULL, &self->arena);
-    metadata_write(self, on_placed);
+    metadata_write(self, on_ensemble_written);
 }
 
 // THE ENTRIES
@@ -79,7 +79,7 @@ static void round_end(struct ledger_filling *self) {
     const struct ledger_entry last = self->read.entries[self->read.count - 1];
     ledger_read_fini(&self->read);
     rt_free(self->adds);
-    if (has_ended(self, self->err, "writing to a bookie")) return;
+    if (end_if_failed(self, self->err, "writing to a bookie")) return;
     size_t bytes = (size_t)(last.length - self->fill->bytes);
     self->fill->bytes = last.length;
     self->next = last.entry + 1;
@@ -91,8 +91,8 @@ static void add_end(struct ledger_filling *self, enum bookies_result result) {
     if (!--self->unanswered) round_end(self);
 }
 
-static void on_room(struct bookies_op *op, enum bookies_result result,
-                    const struct bookies_answer *answer) {
+static void on_capacity(struct bookies_op *op, enum bookies_result result,
+                        const struct bookies_answer *answer) {
     struct fill_add *add = rt_container_of(op, struct fill_add, op);
     (void)answer;
     if (result || !add->filling->fill) return add_end(add->filling, result);
@@ -105,7 +105,7 @@ static void on_added(struct bookies_op *op, enum bookies_result result,
     struct ledger_filling *self = add->filling;
     (void)answer;
     if (result != BOOKIES_FULL || !self->fill) return add_end(self, result);
-    bookies_await_room(self->client->options.bookies, op, self->bookies[add->slot], on_room);
+    bookies_await_room(self->client->options.bookies, op, self->bookies[add->slot], on_capacity);
 }
 
 // Sends the entry as a recovery add, since a bookie may have fenced the ledger after an earlier
@@ -138,7 +138,7 @@ static void on_round_read(struct ledger_read *read, rt_err err) {
     if (err && self->fill) self->fill->is_unread = err == RT_EUNREACHABLE;
     // Reports every read error as RT_EUNREACHABLE: only the metadata can say that the ledger is
     // gone, and the next fill reads them.
-    if (has_ended(self, err ? RT_EUNREACHABLE : RT_OK, "reading the backup")) return;
+    if (end_if_failed(self, err ? RT_EUNREACHABLE : RT_OK, "reading the backup")) return;
     self->unanswered = read->count * self->shape.write_quorum;
     struct fill_add *add = self->adds = rt_alloc_zero(self->unanswered, sizeof(*add));
     for (unsigned i = 0; i < read->count; i++) {
@@ -162,15 +162,15 @@ static void round_begin(struct rt_timer *timer) {
 
 // THE BEGINNING
 
-static void on_named(struct ledger_store_op *op, rt_err err) {
+static void on_ensemble_saved(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
-    if (!has_ended(self, err, "writing its metadata")) round_begin(&self->pause);
+    if (!end_if_failed(self, err, "writing its metadata")) round_begin(&self->pause);
 }
 
-static void room_judge(struct ledger_filling *self) {
+static void free_space_check(struct ledger_filling *self) {
     struct ledger_fill *fill = self->fill;
     rt_free(self->adds);
-    if (has_ended(self, self->err, "asking a bookie for its free space")) return;
+    if (end_if_failed(self, self->err, "asking a bookie for its free space")) return;
     if (self->room < self->named.length + (int64_t)fill->booked(fill)) {
         const struct rt_bytes bookie = self->bookies[self->fullest];
         return filling_end(
@@ -179,13 +179,13 @@ static void room_judge(struct ledger_filling *self) {
                        (int)bookie.size, (const char *)bookie.data, fill->disk_percent));
     }
     fill->length = self->named.length;
-    metadata_write(self, on_named);
+    metadata_write(self, on_ensemble_saved);
 }
 
 // Handles a bookie's reply about its disk space. A bookie that is in doubt about its data reports
 // no disk, and counts as unreachable.
-static void on_space(struct bookies_op *op, enum bookies_result result,
-                     const struct bookies_answer *answer) {
+static void on_free_space(struct bookies_op *op, enum bookies_result result,
+                          const struct bookies_answer *answer) {
     const struct fill_add *ask = rt_container_of(op, struct fill_add, op);
     struct ledger_filling *self = ask->filling;
     if (result || answer->total_bytes <= 0 || answer->free_bytes < 0) {
@@ -196,10 +196,10 @@ static void on_space(struct bookies_op *op, enum bookies_result result,
         if (room < self->room) self->fullest = ask->slot;
         if (room < self->room) self->room = room;
     }
-    if (!--self->unanswered) room_judge(self);
+    if (!--self->unanswered) free_space_check(self);
 }
 
-static void room_ask(struct ledger_filling *self) {
+static void free_space_query(struct ledger_filling *self) {
     const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
     self->room = INT64_MAX;
     self->unanswered = self->shape.ensemble_size;
@@ -207,7 +207,7 @@ static void room_ask(struct ledger_filling *self) {
     for (unsigned slot = 0; slot < self->shape.ensemble_size; slot++) {
         self->adds[slot] = (struct fill_add){.filling = self, .slot = slot};
         bookies_send(self->client->options.bookies, &self->adds[slot].op, self->bookies[slot],
-                     &request, on_space);
+                     &request, on_free_space);
     }
 }
 
@@ -232,18 +232,18 @@ static bool bookies_choose(struct ledger_filling *self) {
 static void on_metadata(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
     const struct ledger_client_options *options = &self->client->options;
-    if (has_ended(self, err, "reading its metadata")) return;
+    if (end_if_failed(self, err, "reading its metadata")) return;
     if (!ledger_is_archived(op->metadata)) return filling_end(self, RT_OK);
     bool is_ready = bookie_registry_is_ready(options->registry) &&
                     (!options->topology || options->topology->is_ready(options->topology));
-    if (has_ended(self, is_ready ? RT_OK : RT_EAGAIN, "listing the bookies")) return;
+    if (end_if_failed(self, is_ready ? RT_OK : RT_EAGAIN, "listing the bookies")) return;
     self->named = *op->metadata;
     self->ledger = ledger_new(self->client, self->fill->ledger);
     ledger_set_metadata(self->ledger, op->metadata, op->version);
     proto_ledger_keys_of(&self->ledger->keys, op->metadata);
     if (!bookies_choose(self)) return filling_end(self, RT_EUNREACHABLE);
     if (self->named.last_entry < 0) return ensemble_write(self);
-    room_ask(self);
+    free_space_query(self);
 }
 
 void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {

@@ -38,12 +38,12 @@ static const struct bookie_rack *rack_find(const struct bookie_racks *racks,
     return NULL;
 }
 
-static struct rt_bytes location(struct ledger_topology *topology, struct rt_bytes bookie) {
+static struct rt_bytes bookie_location(struct ledger_topology *topology, struct rt_bytes bookie) {
     const struct bookie_rack *rack = rack_find(racks_of(topology), bookie);
     return rack ? rack->rack : RT_BYTES(NULL, 0);
 }
 
-static bool is_named(struct rt_bytes groups, struct rt_bytes group) {
+static bool is_group_listed(struct rt_bytes groups, struct rt_bytes group) {
     while (groups.size) {
         const uint8_t *comma = memchr(groups.data, ',', groups.size);
         size_t size = comma ? (size_t)(comma - groups.data) : groups.size;
@@ -58,13 +58,13 @@ static bool is_named(struct rt_bytes groups, struct rt_bytes group) {
 
 // A bookie may be in several groups. In contrast to location(), the record must name it by its id:
 // Pulsar's IsolatedBookieEnsemblePlacementPolicy looks up neither addresses nor host names.
-static enum ledger_isolation isolation(struct ledger_topology *topology, struct rt_bytes bookie,
-                                       struct rt_bytes groups) {
+static enum ledger_isolation isolation_classify(struct ledger_topology *topology,
+                                                struct rt_bytes bookie, struct rt_bytes groups) {
     const struct bookie_racks *racks = racks_of(topology);
     enum ledger_isolation found = LEDGER_ISOLATION_FREE;
     for (size_t i = 0; i < racks->count; i++) {
         if (!rt_bytes_equal(racks->racks[i].bookie, bookie)) continue;
-        if (is_named(groups, racks->racks[i].group)) return LEDGER_ISOLATION_INSIDE;
+        if (is_group_listed(groups, racks->racks[i].group)) return LEDGER_ISOLATION_INSIDE;
         found = LEDGER_ISOLATION_OUTSIDE;
     }
     return found;
@@ -124,7 +124,7 @@ static void racks_read(struct bookie_racks *racks) {
                      &racks->arenas[1 - racks->arena], &racks->watch, racks_were_read);
 }
 
-static void again_fire(struct rt_timer *timer) {
+static void reread_fire(struct rt_timer *timer) {
     racks_read(rt_container_of(timer, struct bookie_racks, again));
 }
 
@@ -139,14 +139,14 @@ void bookie_racks_open(struct bookie_racks *racks, struct rt_loop *loop,
                        struct meta_records *records, const struct bookie_registry *registry,
                        const char *path) {
     void (*changed)(struct bookie_racks *) = racks->changed;
-    *racks = (struct bookie_racks){.topology = {is_ready, location, isolation},
+    *racks = (struct bookie_racks){.topology = {is_ready, bookie_location, isolation_classify},
                                    .changed = changed,
                                    .loop = loop,
                                    .records = records,
                                    .registry = registry,
                                    .path = rt_strdup(path),
                                    .watch.fired = watch_fired};
-    rt_timer_init(&racks->again, loop, again_fire, "bookies.racks");
+    rt_timer_init(&racks->again, loop, reread_fire, "bookies.racks");
     racks_read(racks);
 }
 

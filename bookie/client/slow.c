@@ -35,7 +35,7 @@ static void slow_mark(struct bookies_peer *peer, uint64_t now) {
     if (peer->quarantined_until_ns < until_ns) peer->quarantined_until_ns = until_ns;
 }
 
-void bookies_peer_added(struct bookies_peer *peer, uint64_t started_ns) {
+void bookies_peer_record_add(struct bookies_peer *peer, uint64_t started_ns) {
     struct bookies_latency *latency = &peer->latency;
     uint64_t now = rt_loop_now(peer->bookies->loop);
     if (!latency->period_ns) latency->period_ns = now;

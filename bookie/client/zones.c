@@ -26,7 +26,8 @@ enum bookies_zone bookies_peer_zone(struct bookies_peer *peer) {
     return peer->zone;
 }
 
-void bookies_locate(struct bookies *bookies, struct ledger_topology *topology, const char *host) {
+void bookies_set_topology(struct bookies *bookies, struct ledger_topology *topology,
+                          const char *host) {
     bookies->topology = topology;
     bookies->host = host;
 }

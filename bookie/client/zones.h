@@ -19,7 +19,8 @@ struct bookies_traffic {
 
 // Sets the topology and this process's host, which determine the zones. Without this call all zones
 // are unknown. Both are borrowed until the bookies are closed.
-void bookies_locate(struct bookies *bookies, struct ledger_topology *topology, const char *host);
+void bookies_set_topology(struct bookies *bookies, struct ledger_topology *topology,
+                          const char *host);
 // Whether the bookie is in this zone, registered and not quarantined.
 bool bookies_is_near(struct bookies *bookies, struct rt_bytes bookie);
 void bookies_traffic_add(const struct bookies *bookies, struct bookies_traffic *sum);

@@ -41,7 +41,7 @@ static void finish(struct ledger_repairer *repairer, rt_err err) {
 }
 
 // True if the bookie has cancelled the request.
-static bool is_over(struct ledger_repairer *repairer) {
+static bool end_if_canceled(struct ledger_repairer *repairer) {
     if (repairer->repair_request) return false;
     finish(repairer, RT_ECANCELED);
     return true;
@@ -70,9 +70,9 @@ static int64_t segment_last(const struct ledger_repairer *repairer, size_t segme
 }
 
 // Skips an entry that no replica has. In an open segment another replica may still get it.
-static void copied(struct segment_copy *copy, rt_err err) {
+static void on_copy_done(struct segment_copy *copy, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(copy, struct ledger_repairer, copy);
-    if (is_over(repairer)) return;
+    if (end_if_canceled(repairer)) return;
     repairer->repair_request->entries += copy->entries;
     repairer->repair_request->bytes += copy->bytes;
     if (err && err != RT_ENOTFOUND) return finish(repairer, err);
@@ -118,14 +118,14 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
                                   .accepts_loss = repairer->repair_request->accepts_loss,
                                   .accepts_doubt = repair_request->catches_up,
                                   .pace = &repairer->pace,
-                                  .done = copied};
+                                  .done = on_copy_done};
     proto_ledger_keys_of(&copy->keys, metadata);
     segment_copy_start(copy, repairer->loop);
 }
 
 // FINDING MISSING ENTRIES
 
-static bool is_wanted(struct ledger_repairer *repairer, unsigned slot, int64_t entry) {
+static bool is_entry_missing(struct ledger_repairer *repairer, unsigned slot, int64_t entry) {
     const struct ledger_shape shape = ledger_shape_of(repairer->metadata);
     if (!(ledger_write_set(&shape, entry) & ledger_slot_bit(slot))) return false;
     return repairer->repair_request->replaces ||
@@ -135,15 +135,17 @@ static bool is_wanted(struct ledger_repairer *repairer, unsigned slot, int64_t e
 // Finds the next run of missing entries from repairer->next on. Entries that other bookies store do
 // not interrupt a run. Returns false if there is none up to `end`, or if CHECK_MAX entries were
 // checked in this turn.
-static bool run_find(struct ledger_repairer *repairer, unsigned slot, int64_t end, int64_t *last) {
+static bool missing_range_find(struct ledger_repairer *repairer, unsigned slot, int64_t end,
+                               int64_t *last) {
     const struct ledger_shape shape = ledger_shape_of(repairer->metadata);
     int64_t stop = end - repairer->next >= CHECK_MAX ? repairer->next + CHECK_MAX - 1 : end;
-    while (repairer->next <= stop && !is_wanted(repairer, slot, repairer->next)) repairer->next++;
+    while (repairer->next <= stop && !is_entry_missing(repairer, slot, repairer->next))
+        repairer->next++;
     if (repairer->next > stop) return false;
     *last = repairer->next;
     for (int64_t entry = repairer->next + 1; entry <= stop; entry++) {
         if (!(ledger_write_set(&shape, entry) & ledger_slot_bit(slot))) continue;
-        if (!is_wanted(repairer, slot, entry)) break;
+        if (!is_entry_missing(repairer, slot, entry)) break;
         *last = entry;
     }
     return true;
@@ -161,7 +163,7 @@ static void repair_continue(struct ledger_repairer *repairer) {
         int slot = slot_of(repairer, repairer->segment);
         segment_enter(repairer);
         if (slot >= 0 && repairer->next <= end) {
-            if (run_find(repairer, (unsigned)slot, end, &last))
+            if (missing_range_find(repairer, (unsigned)slot, end, &last))
                 return copy_start(repairer, (unsigned)slot, repairer->next, last);
             if (repairer->next <= end) return rt_timer_after(&repairer->pause, 0);
         }
@@ -180,10 +182,10 @@ static void catch_up_range_set(struct ledger_repairer *repairer) {
     repairer->is_cut = true;
 }
 
-static void listed(struct bookies_op *op, enum bookies_result result,
-                   const struct bookies_answer *answer) {
+static void on_entry_list(struct bookies_op *op, enum bookies_result result,
+                          const struct bookies_answer *answer) {
     struct ledger_repairer *repairer = rt_container_of(op, struct ledger_repairer, op);
-    if (is_over(repairer)) return;
+    if (end_if_canceled(repairer)) return;
     bool has_none = result == BOOKIES_NO_LEDGER || result == BOOKIES_NO_ENTRY;
     if (result != BOOKIES_OK && !has_none) return finish(repairer, RT_EUNREACHABLE);
     rt_err err =
@@ -218,15 +220,15 @@ static void missing_find(struct ledger_repairer *repairer) {
                  &(struct bookies_request){.kind = PROTO_BK_LIST_ENTRIES,
                                            .ledger = repairer->repair_request->ledger,
                                            .timeout_ms = entry_list_timeout_ms(repairer->metadata)},
-                 listed);
+                 on_entry_list);
 }
 
 // LIMBO: the bookie may have lost entries, so it may not answer "no such entry" yet.
 
-static void recovered(struct ledger_open *open, rt_err err) {
+static void on_recovered(struct ledger_open *open, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(open, struct ledger_repairer, open);
     if (!err) ledger_free(open->ledger);
-    if (is_over(repairer)) return;
+    if (end_if_canceled(repairer)) return;
     if (!err) return metadata_read(repairer);
     rt_log_warn("repairer",
                 "the end of a ledger in limbo cannot be determined yet ledger=%lld why=\"%s\"",
@@ -236,7 +238,7 @@ static void recovered(struct ledger_open *open, rt_err err) {
 
 // True if a recovery of the ledger would ask this bookie: the ledger is open and its last segment
 // names the bookie.
-static bool is_relied_on(const struct ledger_repairer *repairer) {
+static bool is_in_open_ensemble(const struct ledger_repairer *repairer) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     return metadata->state != PROTO_LEDGER_CLOSED &&
            slot_of(repairer, metadata->segment_count - 1) >= 0;
@@ -244,16 +246,17 @@ static bool is_relied_on(const struct ledger_repairer *repairer) {
 
 static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(op, struct ledger_repairer, store);
-    if (is_over(repairer)) return;
+    if (end_if_canceled(repairer)) return;
     if (err) return finish(repairer, err == RT_ENOTFOUND ? RT_OK : err);
     struct bookie_repair_request *repair_request = repairer->repair_request;
     repairer->metadata = op->metadata;
     if (op->metadata->ensemble_size > LEDGER_ENSEMBLE_MAX) return finish(repairer, RT_EUNSUPPORTED);
-    if (repair_request->catches_up && !is_relied_on(repairer)) return finish(repairer, RT_OK);
+    if (repair_request->catches_up && !is_in_open_ensemble(repairer))
+        return finish(repairer, RT_OK);
     if (repair_request->in_limbo && !repairer->is_settled) {
-        if (is_relied_on(repairer))
+        if (is_in_open_ensemble(repairer))
             return ledger_open(repairer->access.ledgers, &repairer->open, repair_request->ledger,
-                               op->metadata->password, LEDGER_RECOVER, recovered);
+                               op->metadata->password, LEDGER_RECOVER, on_recovered);
         repairer->is_settled = true;
         repair_request->settled(repair_request);
     }
@@ -270,9 +273,9 @@ static void metadata_read(struct ledger_repairer *repairer) {
 // START
 
 // Starts a request, or continues a search that took more than one turn.
-static void on_pause(struct rt_timer *timer) {
+static void resume_fire(struct rt_timer *timer) {
     struct ledger_repairer *repairer = rt_container_of(timer, struct ledger_repairer, pause);
-    if (is_over(repairer)) return;
+    if (end_if_canceled(repairer)) return;
     if (repairer->metadata) return repair_continue(repairer);
     if (repairer->access.meta && bookie_registry_is_ready(repairer->access.registry))
         metadata_read(repairer);
@@ -297,8 +300,8 @@ static rt_err access_open(struct ledger_repairer *repairer) {
     return err;
 }
 
-static void repair_request_run(struct bookie_repairer *base,
-                               struct bookie_repair_request *repair_request) {
+static void repair_request_start(struct bookie_repairer *base,
+                                 struct bookie_repair_request *repair_request) {
     struct ledger_repairer *repairer = rt_container_of(base, struct ledger_repairer, base);
     assert(!repairer->is_busy && !repairer->closed);
     rt_err err = access_open(repairer);
@@ -312,7 +315,7 @@ static void repair_request_run(struct bookie_repairer *base,
     rt_timer_after(&repairer->pause, 0);
 }
 
-static void repair_request_forget(struct bookie_repairer *base,
+static void repair_request_cancel(struct bookie_repairer *base,
                                   struct bookie_repair_request *repair_request) {
     struct ledger_repairer *repairer = rt_container_of(base, struct ledger_repairer, base);
     assert(repairer->repair_request == repair_request);
@@ -322,11 +325,11 @@ static void repair_request_forget(struct bookie_repairer *base,
 
 void ledger_repairer_init(struct ledger_repairer *repairer, struct rt_loop *loop,
                           const struct ledger_repairer_options *options) {
-    *repairer = (struct ledger_repairer){.base = {repair_request_run, repair_request_forget},
+    *repairer = (struct ledger_repairer){.base = {repair_request_start, repair_request_cancel},
                                          .loop = loop,
                                          .options = *options,
                                          .pace.bytes_per_s = options->bytes_per_s};
-    rt_timer_init(&repairer->pause, loop, on_pause, "repairer.pause");
+    rt_timer_init(&repairer->pause, loop, resume_fire, "repairer.pause");
 }
 
 void ledger_repairer_close(struct ledger_repairer *repairer, struct rt_task *closed) {

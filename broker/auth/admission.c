@@ -25,7 +25,7 @@ static bool is_text(struct rt_bytes bytes, const char *text) {
 }
 
 // Returns whether any request ever asks for the ACL's operation on its kind of resource.
-static bool is_ever_asked(const struct broker_acl *acl) {
+static bool is_operation_checked(const struct broker_acl *acl) {
 #define OP(name) (1U << BROKER_OP_##name)
     static const unsigned asked[BROKER_ON_USER + 1] = {
         [BROKER_ON_TOPIC] = OP(READ) | OP(WRITE) | OP(CREATE) | OP(DELETE) | OP(ALTER) |
@@ -59,21 +59,21 @@ static rt_err acl_can_match(const struct broker_acl *acl, struct rt_why *why) {
         return rt_why_set(why, RT_EINVAL,
                           "The host of an ACL is * or one IP address; a host name or a network "
                           "matches no client");
-    if (is_ever_asked(acl)) return RT_OK;
+    if (is_operation_checked(acl)) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "No request needs the operation %s on a %s",
                       broker_operation_name(acl->operation), broker_resource_name(acl->resource));
 }
 
-static rt_err optional_check(const char *what, struct rt_bytes text, struct rt_why *why) {
+static rt_err optional_name_check(const char *what, struct rt_bytes text, struct rt_why *why) {
     return text.size ? broker_typed_name_check(what, text, why) : RT_OK;
 }
 
 static rt_err permission_can_match(const struct broker_rabbitmq_permission *permission,
                                    struct rt_why *why) {
-    rt_err err = optional_check("The exchange", permission->exchange, why);
-    if (!err) err = optional_check("The pattern 'configure'", permission->configure, why);
-    if (!err) err = optional_check("The pattern 'write'", permission->write, why);
-    return err ? err : optional_check("The pattern 'read'", permission->read, why);
+    rt_err err = optional_name_check("The exchange", permission->exchange, why);
+    if (!err) err = optional_name_check("The pattern 'configure'", permission->configure, why);
+    if (!err) err = optional_name_check("The pattern 'write'", permission->write, why);
+    return err ? err : optional_name_check("The pattern 'read'", permission->read, why);
 }
 
 rt_err broker_rule_can_match(struct rt_bytes principal, const struct broker_rule *rule,
@@ -86,7 +86,7 @@ rt_err broker_rule_can_match(struct rt_bytes principal, const struct broker_rule
     if (err) return err;
     if (rule->kind == BROKER_RULE_KAFKA) return acl_can_match(&rule->acl, why);
     if (rule->kind == BROKER_RULE_RABBITMQ) return permission_can_match(&rule->permission, why);
-    return optional_check("The topic", rule->line.topic, why);
+    return optional_name_check("The topic", rule->line.topic, why);
 }
 
 static bool permits_everything(const struct broker_rule *rule) {

@@ -98,7 +98,7 @@ static void on_written(struct rt_work *work) {
     writing_continue(log);
 }
 
-static void envelope_arrive(struct rt_task *task) {
+static void on_line_posted(struct rt_task *task) {
     struct audit_envelope *envelope = rt_container_of(task, struct audit_envelope, task);
     struct audit_log *log = envelope->log;
     if (log->waiting_bytes[envelope->kind] < WAITING_BYTES_MAX) {
@@ -119,7 +119,7 @@ static void line_post(struct audit_log *log, enum broker_audit_kind kind, struct
                       uint64_t gap) {
     struct audit_envelope *envelope = RT_NEW(struct audit_envelope);
     *envelope = (struct audit_envelope){.log = log, .kind = kind, .gap = gap, .text = text};
-    rt_task_init(&envelope->task, envelope_arrive, "audit.line");
+    rt_task_init(&envelope->task, on_line_posted, "audit.line");
     rt_post(rt_machine_loop(log->machine, 0), &envelope->task);
 }
 
@@ -165,32 +165,32 @@ void audit_log_add(struct audit_log *log, const struct broker_audit_event *event
 // STOPPING. Posts between two loops keep their order, so the lines of a loop arrive before the news
 // that it has stopped.
 
-static void on_part_stopped(struct rt_task *task) {
+static void on_loop_stopped(struct rt_task *task) {
     struct audit_log *log = rt_container_of(task, struct audit_part, stop)->log;
     log->stopped_parts++;
     writing_continue(log);
 }
 
-static void part_stop(struct rt_task *task) {
+static void loop_state_stop(struct rt_task *task) {
     struct audit_part *part = rt_container_of(task, struct audit_part, stop);
     part->is_stopped = true;
     rt_timer_cancel(&part->window_end);
     window_end(&part->window_end);
-    rt_task_init(task, on_part_stopped, "audit.stopped");
+    rt_task_init(task, on_loop_stopped, "audit.stopped");
     rt_post(rt_machine_loop(part->log->machine, 0), task);
 }
 
-static void parts_stop(struct rt_task *task) {
+static void loop_states_stop(struct rt_task *task) {
     struct audit_log *log = rt_container_of(task, struct audit_log, stopper);
     for (unsigned i = 0; i < log->machine->loop_count; i++) {
-        rt_task_init(&log->parts[i].stop, part_stop, "audit.stop");
+        rt_task_init(&log->parts[i].stop, loop_state_stop, "audit.stop");
         rt_post(rt_machine_loop(log->machine, i), &log->parts[i].stop);
     }
 }
 
-struct rt_task *audit_log_stopper(struct audit_log *log, struct rt_task *stopped) {
+struct rt_task *audit_log_stop_task(struct audit_log *log, struct rt_task *stopped) {
     log->stopped = stopped;
-    rt_task_init(&log->stopper, parts_stop, "audit.stop");
+    rt_task_init(&log->stopper, loop_states_stop, "audit.stop");
     return &log->stopper;
 }
 

@@ -14,7 +14,7 @@ rt_err audit_log_open(struct rt_machine *machine, const struct broker_config *co
 void audit_log_add(struct audit_log *log, const struct broker_audit_event *event);
 // Returns a task for the first loop, which writes what is left and then defers `stopped`. Later
 // events are ignored.
-struct rt_task *audit_log_stopper(struct audit_log *log, struct rt_task *stopped);
+struct rt_task *audit_log_stop_task(struct audit_log *log, struct rt_task *stopped);
 void audit_log_close(struct audit_log *log);
 
 #endif

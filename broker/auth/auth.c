@@ -175,8 +175,8 @@ void broker_auth_start(struct broker_auth *auth) {
 static void on_tables_stopped(struct rt_task *task) {
     struct broker_auth *auth = rt_container_of(task, struct broker_auth, tables_stopped);
     struct rt_task *stopped = auth->stopped;
-    if (auth->audit) stopped = audit_log_stopper(auth->audit, stopped);
-    stopped = broker_password_file_stopper(auth->password_file, stopped);
+    if (auth->audit) stopped = audit_log_stop_task(auth->audit, stopped);
+    stopped = broker_password_file_stop_task(auth->password_file, stopped);
     if (auth->takes_openid) return issuers_stop(auth->openid.issuers, stopped);
     rt_defer(rt_loop_current(), stopped);
 }

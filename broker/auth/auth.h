@@ -120,6 +120,6 @@ void broker_permit_cancel(struct broker_permit *permit);
 void broker_auth_audit_denial(const struct broker_auth *auth, const struct broker_asking *asking,
                               const struct broker_decision *decision, const char *protocol);
 // Parses a record of /admin/policies. RT_ECORRUPT: it is invalid, so nothing is known.
-rt_err broker_auth_record(struct rt_bytes data, json_t **record);
+rt_err broker_auth_record_parse(struct rt_bytes data, json_t **record);
 
 #endif

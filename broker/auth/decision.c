@@ -96,7 +96,7 @@ rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes sp
     return err;
 }
 
-static struct rt_bytes space_of(const struct broker_access_request *access_request) {
+static struct rt_bytes namespace_of(const struct broker_access_request *access_request) {
     return access_request->topic ? broker_name_namespace(access_request->topic)
                                  : access_request->space;
 }
@@ -127,7 +127,7 @@ static struct broker_ruling tenant_denial_find(const struct broker_authority *by
                                                struct rt_bytes tenant) {
     struct broker_ruling ruling = {0};
     for (size_t i = 0; !ruling.verdict; i++) {
-        const struct rt_bytes space = broker_tables_space(by->tables, BROKER_TABLE_RULES, i);
+        const struct rt_bytes space = broker_tables_namespace_at(by->tables, BROKER_TABLE_RULES, i);
         if (!space.size) break;
         if (rt_bytes_equal(broker_tenant_of(space), tenant))
             ruling = denial_find(by, role, client, space, NULL);
@@ -171,9 +171,9 @@ static struct broker_ruling role_ruling(const struct broker_authority *by, struc
                                         struct rt_ip host,
                                         const struct broker_access_request *access_request) {
     struct broker_subject subject;
-    if (!space_of(access_request).size)
+    if (!namespace_of(access_request).size)
         return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
-    if (broker_subject_find(by, space_of(access_request), role, &subject))
+    if (broker_subject_find(by, namespace_of(access_request), role, &subject))
         return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
     subject.host = host;
     const struct broker_ruling inherited =
@@ -184,7 +184,8 @@ static struct broker_ruling role_ruling(const struct broker_authority *by, struc
 }
 
 static bool has_rules(const struct broker_authority *by) {
-    return by->config->authorizes && broker_tables_space(by->tables, BROKER_TABLE_RULES, 0).size;
+    return by->config->authorizes &&
+           broker_tables_namespace_at(by->tables, BROKER_TABLE_RULES, 0).size;
 }
 
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking) {
@@ -221,17 +222,17 @@ static bool is_protected(const struct broker_config *config, const char *role,
            !(replicators && rt_comma_list_has(replicators, rt_bytes_of(role)));
 }
 
-static struct broker_decision decided(rt_err err, enum broker_ground ground,
-                                      struct broker_ruling ruling) {
+static struct broker_decision decision_of(rt_err err, enum broker_ground ground,
+                                          struct broker_ruling ruling) {
     return (struct broker_decision){.err = err, .ground = ground, .ruling = ruling};
 }
 
 // Sets `decision` and returns true if the ruling is a Deny or the rules are not known.
 static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *decision) {
     if (ruling.verdict == BROKER_RULES_DENY)
-        *decision = decided(RT_EACCESS, BROKER_BY_RULE, ruling);
+        *decision = decision_of(RT_EACCESS, BROKER_BY_RULE, ruling);
     if (ruling.verdict == BROKER_RULES_UNKNOWN)
-        *decision = decided(RT_EUNREACHABLE, BROKER_BY_NOTHING, ruling);
+        *decision = decision_of(RT_EUNREACHABLE, BROKER_BY_NOTHING, ruling);
     return ruling.verdict >= BROKER_RULES_DENY;
 }
 
@@ -243,14 +244,14 @@ static struct broker_decision grants_decide(const struct broker_authority *by,
     const enum broker_resource resource = access_request->question.resource;
     struct broker_ruling claim = {0};
     if (!broker_grants_allow(asking->tenant, asking->space, role, access_request))
-        return decided(RT_EACCESS, BROKER_BY_NOTHING, claim);
+        return decision_of(RT_EACCESS, BROKER_BY_NOTHING, claim);
     if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
-        claim =
-            broker_rule_index_claim(by->index, space_of(access_request), &access_request->question);
+        claim = broker_rule_index_claim(by->index, namespace_of(access_request),
+                                        &access_request->question);
     if (claim.verdict == BROKER_RULES_UNKNOWN)
-        return decided(RT_EUNREACHABLE, BROKER_BY_NOTHING, claim);
-    return claim.rule ? decided(RT_EACCESS, BROKER_BY_CLAIM, claim)
-                      : decided(RT_OK, BROKER_BY_GRANT, claim);
+        return decision_of(RT_EUNREACHABLE, BROKER_BY_NOTHING, claim);
+    return claim.rule ? decision_of(RT_EACCESS, BROKER_BY_CLAIM, claim)
+                      : decision_of(RT_OK, BROKER_BY_GRANT, claim);
 }
 
 static struct broker_decision request_decide(const struct broker_authority *by,
@@ -259,16 +260,17 @@ static struct broker_decision request_decide(const struct broker_authority *by,
     const struct broker_ruling none = {0};
     struct broker_decision decision;
     if (is_protected(by->config, role, access_request))
-        return decided(RT_EACCESS, BROKER_BY_PROTECTION, none);
+        return decision_of(RT_EACCESS, BROKER_BY_PROTECTION, none);
     const struct broker_ruling ruling =
         role_ruling(by, rt_bytes_of(role), asking->lists.host, access_request);
     if (ruling_refuses(ruling, &decision)) return decision;
     if (ruling.verdict == BROKER_RULES_ALLOW &&
         broker_grants_admit(asking->space, role, access_request))
-        return decided(RT_OK, BROKER_BY_RULE, ruling);
+        return decision_of(RT_OK, BROKER_BY_RULE, ruling);
     if (broker_grants_name_administrator(asking->tenant, role))
-        return decided(RT_OK, BROKER_BY_ADMINISTRATOR, none);
-    if (ruling.verdict == BROKER_RULES_OMIT) return decided(RT_EACCESS, BROKER_BY_OMISSION, ruling);
+        return decision_of(RT_OK, BROKER_BY_ADMINISTRATOR, none);
+    if (ruling.verdict == BROKER_RULES_OMIT)
+        return decision_of(RT_EACCESS, BROKER_BY_OMISSION, ruling);
     return grants_decide(by, asking, role, access_request);
 }
 
@@ -322,7 +324,7 @@ static rt_err group_owners_check(const struct broker_authority *by,
                                  const struct broker_asking *asking, const char *role) {
     struct broker_owned owned = {
         .kind = BROKER_OWNED_KAFKA_GROUP,
-        .space = space_of(asking->access_request),
+        .space = namespace_of(asking->access_request),
         .question = {.resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ}};
     const struct broker_table *table = NULL;
     const struct broker_entry *entry;
@@ -353,8 +355,8 @@ static struct broker_decision role_decide(const struct broker_authority *by,
     rt_err err = has_name ? owner_check(by, asking, role, &owned) : RT_OK;
     if (!err && changes_all) err = group_owners_check(by, asking, role);
     if (!err) return decision;
-    return decided(err, err == RT_EACCESS ? BROKER_BY_CLAIM : BROKER_BY_NOTHING,
-                   (struct broker_ruling){0});
+    return decision_of(err, err == RT_EACCESS ? BROKER_BY_CLAIM : BROKER_BY_NOTHING,
+                       (struct broker_ruling){0});
 }
 
 // ALL ROLES OF A CLIENT
@@ -463,7 +465,7 @@ static void grant_print(const struct broker_authority *by, const struct broker_a
         .action = access_request->action, .uses_wildcards = by->config->authorizes_wildcards};
     const bool is_of_space = broker_grants_allow(NULL, asking->space, role, &of_space);
     const struct rt_bytes name = is_of_space || !access_request->topic
-                                     ? space_of(access_request)
+                                     ? namespace_of(access_request)
                                      : access_request->topic->full;
     rt_buf_print(out, "Pulsar grant: %s may %s on %s %.*s", role,
                  broker_action_name(access_request->action),
@@ -482,7 +484,7 @@ static void unknown_origins_print(const struct broker_authority *by,
     struct broker_subject subject;
     if (!reads_topic(access_request) ||
         broker_origins_find(by->tables, access_request->topic, &origins) ||
-        broker_subject_find(by, space_of(access_request), role, &subject))
+        broker_subject_find(by, namespace_of(access_request), role, &subject))
         return;
     subject.host = asking->lists.host;
     if (broker_rules_name_reader(&subject, access_request->topic) ||

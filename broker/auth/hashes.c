@@ -49,7 +49,7 @@ struct parts {
 // READING
 
 // Returns 0 for a text that is not a number of up to nine digits.
-static uint32_t number_of(struct rt_bytes text) {
+static uint32_t number_parse(struct rt_bytes text) {
     uint32_t number = 0;
     for (size_t i = 0; i < text.size; i++) {
         if (i == 9 || text.data[i] < '0' || text.data[i] > '9') return 0;
@@ -92,7 +92,8 @@ const char *broker_hash_rabbit_algorithm(struct rt_bytes hash) {
 
 struct broker_scram_verifier broker_scram_verifier_of(struct rt_bytes hash) {
     const struct rt_bytes mechanism = proto_text_take(&hash, '$');
-    struct broker_scram_verifier verifier = {.iterations = number_of(proto_text_take(&hash, ':'))};
+    struct broker_scram_verifier verifier = {.iterations =
+                                                 number_parse(proto_text_take(&hash, ':'))};
     verifier.salt = proto_text_take(&hash, '$');
     verifier.stored_key = proto_text_take(&hash, ':');
     verifier.server_key = hash;
@@ -117,19 +118,20 @@ static bool mosquitto_read(struct rt_bytes rest, struct parts *parts) {
 // Reads "[rounds=N$]SALT$SUM" of crypt(3), which takes no fewer than 1,000 rounds.
 static bool sha_crypt_read(struct rt_bytes rest, size_t sum_size, struct parts *parts) {
     if (rt_bytes_strip(&rest, "rounds=") &&
-        (parts->rounds = number_of(proto_text_take(&rest, '$'))) < 1000)
+        (parts->rounds = number_parse(proto_text_take(&rest, '$'))) < 1000)
         return false;
     return proto_text_take(&rest, '$').size <= CRYPT_SALT_MAX &&
            is_crypt_text(rest, sum_size, sum_size);
 }
 
 // Reads what follows "$NAME$".
-static enum form named_form_read(struct rt_bytes name, struct rt_bytes rest, struct parts *parts) {
+static enum form named_format_parse(struct rt_bytes name, struct rt_bytes rest,
+                                    struct parts *parts) {
     const bool is_apr1 = rt_bytes_equal(name, RT_BYTES_LITERAL("apr1"));
     const int number = name.size == 1 ? name.data[0] : 0;
     if (name.size == 2 && name.data[0] == '2' && memchr("aby", name.data[1], 3)) {
         const struct rt_bytes cost = proto_text_take(&rest, '$');
-        parts->bcrypt_cost = cost.size == 2 ? number_of(cost) : 0;
+        parts->bcrypt_cost = cost.size == 2 ? number_parse(cost) : 0;
         if (parts->bcrypt_cost >= BCRYPT_COST_MIN &&
             is_crypt_text(rest, BCRYPT_SUM_SIZE, BCRYPT_SUM_SIZE))
             return FORM_CRYPT;
@@ -144,13 +146,13 @@ static enum form named_form_read(struct rt_bytes name, struct rt_bytes rest, str
         if (number == '6' && mosquitto_read(rest, parts)) return FORM_SALT_BEHIND;
         if (sha_crypt_read(rest, number == '5' ? 43 : 86, parts)) return FORM_CRYPT;
     } else if (number == '7') {
-        parts->rounds = number_of(proto_text_take(&rest, '$'));
+        parts->rounds = number_parse(proto_text_take(&rest, '$'));
         if (parts->rounds && mosquitto_read(rest, parts)) return FORM_PBKDF2;
     }
     return FORM_UNKNOWN;
 }
 
-static struct parts parts_of(struct rt_bytes hash) {
+static struct parts hash_parse(struct rt_bytes hash) {
     struct parts parts = {0};
     if (hash.size > HASH_BYTES_MAX) return parts;
     for (size_t i = 0; i < hash.size; i++) {
@@ -168,7 +170,7 @@ static struct parts parts_of(struct rt_bytes hash) {
     if (is_crypt_text(hash, DES_SIZE, DES_SIZE)) return (struct parts){.form = FORM_CRYPT};
     if (rt_bytes_strip(&hash, "$")) {
         const struct rt_bytes name = proto_text_take(&hash, '$');
-        parts.form = named_form_read(name, hash, &parts);
+        parts.form = named_format_parse(name, hash, &parts);
     } else if (rt_bytes_strip(&hash, "{SHA}") && base64_size(hash) == SHA1_SIZE) {
         parts = (struct parts){.form = FORM_SALT_BEHIND, .digest = "SHA1", .sum = hash};
     }
@@ -176,7 +178,7 @@ static struct parts parts_of(struct rt_bytes hash) {
 }
 
 rt_err broker_hash_validate(struct rt_bytes hash, struct rt_why *why) {
-    const struct parts parts = parts_of(hash);
+    const struct parts parts = hash_parse(hash);
     if (rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$argon2")))
         return rt_why_set(why, RT_EUNSUPPORTED,
                           "Argon2 is not supported, since OpenSSL 3.0 and libcrypt lack it: set "
@@ -210,7 +212,7 @@ uint64_t broker_hash_id(struct rt_bytes hash) {
 
 // THE HASH of htpasswd -m, as Apache's HTTP server defines it
 
-static void digest_take(struct rt_buf *text, uint8_t digest[RT_MD5_SIZE]) {
+static void digest_compute(struct rt_buf *text, uint8_t digest[RT_MD5_SIZE]) {
     rt_md5_of(rt_buf_bytes(text), digest);
     rt_buf_clear(text);
 }
@@ -221,7 +223,7 @@ static void digest_begin(struct rt_bytes password, struct rt_bytes salt, struct 
     rt_buf_append(text, password);
     rt_buf_append(text, salt);
     rt_buf_append(text, password);
-    digest_take(text, digest);
+    digest_compute(text, digest);
     rt_buf_append(text, password);
     rt_buf_append(text, rt_bytes_of("$apr1$"));
     rt_buf_append(text, salt);
@@ -232,7 +234,7 @@ static void digest_begin(struct rt_bytes password, struct rt_bytes salt, struct 
     }
     for (size_t bits = password.size; bits; bits >>= 1)
         rt_buf_append(text, bits & 1 ? RT_BYTES("", 1) : RT_BYTES(password.data, 1));
-    digest_take(text, digest);
+    digest_compute(text, digest);
 }
 
 static void digest_print(const uint8_t digest[RT_MD5_SIZE], char sum[MD5_SUM_SIZE]) {
@@ -247,7 +249,7 @@ static void digest_print(const uint8_t digest[RT_MD5_SIZE], char sum[MD5_SUM_SIZ
     sum[at] = crypt_digits[digest[11] >> 6];
 }
 
-static void apr1_make(struct rt_bytes password, struct rt_bytes salt, char sum[MD5_SUM_SIZE]) {
+static void apr1_compute(struct rt_bytes password, struct rt_bytes salt, char sum[MD5_SUM_SIZE]) {
     struct rt_buf text = {0};
     uint8_t digest[RT_MD5_SIZE] = {0};
     digest_begin(password, salt, &text, digest);
@@ -256,7 +258,7 @@ static void apr1_make(struct rt_bytes password, struct rt_bytes salt, char sum[M
         if (i % 3) rt_buf_append(&text, salt);
         if (i % 7) rt_buf_append(&text, password);
         rt_buf_append(&text, i & 1 ? RT_BYTES(digest, RT_MD5_SIZE) : password);
-        digest_take(&text, digest);
+        digest_compute(&text, digest);
     }
     digest_print(digest, sum);
     rt_buf_fini(&text);
@@ -264,8 +266,8 @@ static void apr1_make(struct rt_bytes password, struct rt_bytes salt, char sum[M
 
 // SCRAM
 
-static size_t stored_key_make(const char *digest, struct rt_bytes salted_password,
-                              uint8_t key[RT_DIGEST_SIZE_MAX]) {
+static size_t stored_key_derive(const char *digest, struct rt_bytes salted_password,
+                                uint8_t key[RT_DIGEST_SIZE_MAX]) {
     uint8_t client_key[RT_DIGEST_SIZE_MAX];
     size_t size = rt_hmac_of(digest, salted_password, RT_BYTES_LITERAL("Client Key"), client_key);
     return rt_digest_of(digest, RT_BYTES(client_key, size), key);
@@ -278,7 +280,7 @@ void broker_scram_hash_print(const struct broker_scram_kind *kind, struct rt_byt
     rt_buf_print(hash, "%s$%" PRIu32 ":", kind->mechanism, iterations);
     rt_base64_encode(salt, false, hash);
     rt_buf_print(hash, "$");
-    size_t size = stored_key_make(kind->digest, salted_password, key);
+    size_t size = stored_key_derive(kind->digest, salted_password, key);
     rt_base64_encode(RT_BYTES(key, size), false, hash);
     rt_buf_print(hash, ":");
     size = rt_hmac_of(kind->digest, salted_password, RT_BYTES_LITERAL("Server Key"), key);
@@ -293,8 +295,8 @@ void broker_scram_salt_make(const uint8_t *random, uint8_t salt[BROKER_SCRAM_SAL
 
 // CHECKING
 
-static size_t joined_digest_make(const char *digest, struct rt_bytes first, struct rt_bytes second,
-                                 uint8_t made[RT_DIGEST_SIZE_MAX]) {
+static size_t joined_digest_compute(const char *digest, struct rt_bytes first,
+                                    struct rt_bytes second, uint8_t made[RT_DIGEST_SIZE_MAX]) {
     struct rt_buf joined = {0};
     rt_buf_append(&joined, first);
     rt_buf_append(&joined, second);
@@ -308,21 +310,21 @@ static bool decoded_matches(const struct parts *parts, struct rt_bytes salt, str
     uint8_t made[RT_DIGEST_SIZE_MAX];
     size_t size;
     if (parts->form == FORM_RABBIT) {
-        size =
-            joined_digest_make(parts->digest, RT_BYTES(sum.data, RABBIT_SALT_SIZE), password, made);
+        size = joined_digest_compute(parts->digest, RT_BYTES(sum.data, RABBIT_SALT_SIZE), password,
+                                     made);
         sum = rt_bytes_skip(sum, RABBIT_SALT_SIZE);
     } else if (parts->form == FORM_SALT_BEHIND) {
-        size = joined_digest_make(parts->digest, password, salt, made);
+        size = joined_digest_compute(parts->digest, password, salt, made);
     } else {
         size = rt_pbkdf2_of(parts->digest, password, salt, parts->rounds, made);
     }
     if (size && parts->form == FORM_SCRAM)
-        size = stored_key_make(parts->digest, RT_BYTES(made, size), made);
+        size = stored_key_derive(parts->digest, RT_BYTES(made, size), made);
     return rt_secret_equal(RT_BYTES(made, size), sum);
 }
 
 bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password) {
-    const struct parts parts = parts_of(hash);
+    const struct parts parts = hash_parse(hash);
     struct rt_buf salt = {0}, sum = {0};
     char apr1[MD5_SUM_SIZE];
     if (password.size > BROKER_PASSWORD_BYTES_MAX || broker_hash_validate(hash, NULL)) return false;
@@ -331,7 +333,7 @@ bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password) {
     if (password.size && memchr(password.data, 0, password.size)) return false;
     if (parts.form == FORM_CRYPT) return rt_password_hash_matches(hash, password);
     if (parts.form == FORM_APR1) {
-        apr1_make(password, parts.salt, apr1);
+        apr1_compute(password, parts.salt, apr1);
         return rt_secret_equal(parts.sum, RT_BYTES(apr1, sizeof(apr1)));
     }
     bool matches = !rt_base64_decode(parts.salt, &salt) && !rt_base64_decode(parts.sum, &sum) &&

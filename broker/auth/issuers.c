@@ -99,7 +99,7 @@ static struct loop_state *state_of(const struct issuers *self) {
     return &self->loops[rt_loop_index(rt_loop_current())];
 }
 
-static struct copy *copy_of(const struct loop_state *state, const char *issuer) {
+static struct copy *key_copy_find(const struct loop_state *state, const char *issuer) {
     for (unsigned i = 0; i < state->issuers->count; i++) {
         struct copy *copy = &state->copies[i];
         if (!copy->issuer || strcmp(copy->issuer, issuer) == 0) return copy;
@@ -113,13 +113,13 @@ static bool is_fresh(const struct loop_state *state, const struct copy *copy) {
 }
 
 bool issuers_may_allow(const struct issuers *self, const char *issuer) {
-    return copy_of(state_of(self), issuer) != NULL;
+    return key_copy_find(state_of(self), issuer) != NULL;
 }
 
 rt_err issuers_find(const struct issuers *self, const char *issuer, const char *id, bool has_waited,
                     const struct key_set **keys) {
     const struct loop_state *state = state_of(self);
-    const struct copy *copy = copy_of(state, issuer);
+    const struct copy *copy = key_copy_find(state, issuer);
     assert(copy);
     *keys = &copy->keys;
     if (is_fresh(state, copy) && key_set_has(&copy->keys, id)) return RT_OK;
@@ -132,7 +132,7 @@ rt_err issuers_find(const struct issuers *self, const char *issuer, const char *
 
 static void on_request(struct rt_task *task);
 
-static void load_request(struct loop_state *state, struct copy *copy) {
+static void key_load_request(struct loop_state *state, struct copy *copy) {
     if (copy->is_asking) return;
     copy->is_asking = true;
     struct message *request = message_new(state, (unsigned)(copy - state->copies), on_request);
@@ -161,7 +161,7 @@ static void waiter_finish(struct rt_timer *timer) {
 void issuers_await(struct issuers *self, const char *issuer, const char *id,
                    struct broker_key_wait *wait, broker_key_wait_fn *done) {
     struct loop_state *state = state_of(self);
-    struct copy *copy = issuer ? copy_of(state, issuer) : NULL;
+    struct copy *copy = issuer ? key_copy_find(state, issuer) : NULL;
     struct key_waiter *waiter = RT_NEW(struct key_waiter);
     assert(!wait->waiter);
     *wait = (struct broker_key_wait){.done = done, .waiter = waiter};
@@ -170,7 +170,7 @@ void issuers_await(struct issuers *self, const char *issuer, const char *id,
     bool waits = ++state->waiter_count <= WAITERS_MAX && copy;
     rt_list_init(&waiter->link);
     if (waits) rt_list_push_back(&copy->waiters, &waiter->link);
-    if (copy) load_request(state, copy);
+    if (copy) key_load_request(state, copy);
     rt_timer_init(&waiter->end, state->loop, waiter_finish, "auth.key_wait");
     rt_timer_after(&waiter->end, waits ? WAIT_MAX_S * RT_NS_PER_S : 0);
 }
@@ -181,14 +181,14 @@ static void waiters_resume(struct loop_state *state, struct copy *copy, bool is_
     rt_list_each_safe (node, &copy->waiters) {
         const struct key_waiter *waiter = rt_container_of(node, struct key_waiter, link);
         bool is_decided =
-            copy_of(state, waiter->issuer) != copy || key_set_has(&copy->keys, waiter->id);
+            key_copy_find(state, waiter->issuer) != copy || key_set_has(&copy->keys, waiter->id);
         if (!is_final && !is_decided) continue;
         rt_list_remove(node);
         rt_list_push_back(&due, node);
     }
     while (!rt_list_is_empty(&due))
         waiter_finish(&rt_container_of(due.next, struct key_waiter, link)->end);
-    if (!rt_list_is_empty(&copy->waiters)) load_request(state, copy);
+    if (!rt_list_is_empty(&copy->waiters)) key_load_request(state, copy);
 }
 
 static void result_accept(struct copy *copy, struct message *answer, uint64_t now_ns) {
@@ -248,7 +248,7 @@ static const char *name_of(const struct source *source) {
     return source->load.issuer ? source->load.issuer : source->load.kubernetes_url;
 }
 
-static void failure_note(struct source *source) {
+static void failure_record(struct source *source) {
     if (strcmp(source->logged.text, source->load.why.text) != 0)
         rt_log_warn("auth", "cannot fetch the keys of an issuer issuer=%s why=\"%s\"",
                     name_of(source), source->load.why.text);
@@ -261,7 +261,7 @@ static void failure_note(struct source *source) {
 
 // Records a successful load and schedules the next one before the keys expire, whatever refresh_s
 // and expiration_s say.
-static void success_note(struct source *source, size_t key_count) {
+static void success_record(struct source *source, size_t key_count) {
     const struct broker_openid_config *config = source->issuers->config;
     uint64_t refresh_ns = (uint64_t)config->refresh_s * RT_NS_PER_S;
     uint64_t latest_ns = (uint64_t)config->expiration_s * (RT_NS_PER_S / 4 * 3);
@@ -276,7 +276,7 @@ static void success_note(struct source *source, size_t key_count) {
     rt_timer_after(&source->next_load, refresh_ns < latest_ns ? refresh_ns : latest_ns);
 }
 
-static void stop_step_end(struct issuers *self) {
+static void stop_count_down(struct issuers *self) {
     if (--self->stop_steps == 0) rt_defer(self->loops[0].loop, self->stopped);
 }
 
@@ -285,12 +285,12 @@ static void on_loaded(struct issuer_load *load, rt_err err) {
     struct issuers *self = source->issuers;
     struct key_set keys = {0};
     source->is_loading = false;
-    if (self->stopped) return stop_step_end(self);
+    if (self->stopped) return stop_count_down(self);
     if (!err) err = key_set_parse(&keys, load->keys, &load->why);
     if (err)
-        failure_note(source);
+        failure_record(source);
     else
-        success_note(source, keys.count);
+        success_record(source, keys.count);
     key_set_fini(&keys);
     for (unsigned i = 0; i < self->loop_count; i++) {
         struct message *answer =
@@ -355,7 +355,7 @@ void issuers_start(struct issuers *self) {
 }
 
 static void on_loop_stopped(struct rt_task *task) {
-    stop_step_end(rt_container_of(task, struct loop_state, stop)->issuers);
+    stop_count_down(rt_container_of(task, struct loop_state, stop)->issuers);
 }
 
 // Sends the task back to the first loop. Posts arrive in order, so no message is in flight once it

@@ -62,7 +62,7 @@ void jwt_fini(struct jwt *jwt) {
     rt_buf_fini(&jwt->signature);
 }
 
-json_t *jwt_claims(const struct jwt *jwt) {
+json_t *jwt_claims_parse(const struct jwt *jwt) {
     return part_parse(jwt->claims_text);
 }
 

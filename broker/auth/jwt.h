@@ -19,7 +19,7 @@ struct jwt {
 rt_err jwt_parse(struct jwt *jwt, struct rt_bytes token, struct rt_why *why);
 void jwt_fini(struct jwt *jwt);
 // Returns a new reference, or NULL if the claims are no JSON.
-json_t *jwt_claims(const struct jwt *jwt);
+json_t *jwt_claims_parse(const struct jwt *jwt);
 // Returns 256, 384 or 512 for an algorithm such as "RS256", and 0 for any other name.
 unsigned jwt_hash_bits(const char *algorithm);
 

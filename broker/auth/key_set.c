@@ -65,7 +65,7 @@ static bool number_decode(const json_t *jwk, const char *name, struct rt_buf *nu
     return text && !rt_base64_decode(rt_bytes_of(text), number);
 }
 
-static struct rt_public_key *public_key_of(const json_t *jwk) {
+static struct rt_public_key *public_key_parse(const json_t *jwk) {
     const char *type = member_text(jwk, "kty"), *curve = member_text(jwk, "crv");
     struct rt_buf a = {0}, b = {0};
     struct rt_public_key *key = NULL;
@@ -85,7 +85,7 @@ static void keys_add(struct key_set *set, const json_t *jwks) {
     for (size_t i = 0; i < json_array_size(jwks); i++) {
         const json_t *jwk = json_array_get(jwks, i);
         const char *id = member_text(jwk, "kid"), *algorithm = member_text(jwk, "alg");
-        struct rt_public_key *key = public_key_of(jwk);
+        struct rt_public_key *key = public_key_parse(jwk);
         if (!key) continue;
         set->keys[set->count++] =
             (struct set_key){.id = id ? rt_strdup(id) : NULL,
@@ -125,13 +125,13 @@ void key_set_fini(struct key_set *set) {
 
 // SIGNATURES
 
-static bool is_named(const struct key_set *set, const struct set_key *key, const char *id) {
+static bool key_matches_id(const struct key_set *set, const struct set_key *key, const char *id) {
     return id ? key->id && strcmp(key->id, id) == 0 : set->count == 1;
 }
 
 bool key_set_has(const struct key_set *set, const char *id) {
     for (size_t i = 0; i < set->count; i++) {
-        if (is_named(set, &set->keys[i], id)) return true;
+        if (key_matches_id(set, &set->keys[i], id)) return true;
     }
     return false;
 }
@@ -143,7 +143,7 @@ bool key_set_verify(const struct key_set *set, const char *id, const struct jwt 
         *jwt->algorithm == 'R' ? RT_SIGNATURE_RSA : RT_SIGNATURE_ECDSA;
     for (size_t i = 0; i < set->count; i++) {
         const struct set_key *key = &set->keys[i];
-        if (!is_named(set, key, id)) continue;
+        if (!key_matches_id(set, key, id)) continue;
         if (key->algorithm && strcmp(key->algorithm, jwt->algorithm) != 0) continue;
         if (rt_public_key_verify(key->key, scheme, jwt_hash_bits(jwt->algorithm), jwt->signed_part,
                                  rt_buf_bytes(&jwt->signature)))

@@ -102,7 +102,7 @@ rt_err broker_known_users_decoy_salt(const struct broker_known_users *users, str
 
 // WATCHES
 
-static bool watch_is_lost(struct broker_user_watch *watch) {
+static bool is_login_revoked(struct broker_user_watch *watch) {
     const struct broker_known_users *users = watch->all->users;
     const struct rt_bytes name = rt_bytes_of(watch->name);
     const struct broker_user *user = NULL;
@@ -141,7 +141,7 @@ static void sweep_run(struct rt_timer *timer) {
     for (unsigned i = 0; i < WATCHES_A_TURN && !rt_list_is_empty(&all->unswept); i++) {
         struct broker_user_watch *watch =
             rt_container_of(rt_list_pop_front(&all->unswept), struct broker_user_watch, link);
-        if (watch_is_lost(watch))
+        if (is_login_revoked(watch))
             watch->lost(watch->owner);
         else
             rt_list_push_back(&all->swept, &watch->link);
@@ -170,7 +170,7 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
     }
     // Queues the watch for a sweep if its password has changed since it was checked, because the
     // sweep for that change may be over.
-    rt_list_push_back(watch_is_lost(watch) ? &all->unswept : &all->swept, &watch->link);
+    rt_list_push_back(is_login_revoked(watch) ? &all->unswept : &all->swept, &watch->link);
     if (!rt_list_is_empty(&all->unswept)) sweep_later(all);
     return watch;
 }

@@ -147,7 +147,7 @@ rt_err broker_openid_check(const struct broker_openid *openid,
     const char *role_claim = openid->config->role_claim[0] ? openid->config->role_claim : "sub";
     struct jwt jwt;
     rt_err err = jwt_parse(&jwt, request->token, why);
-    json_t *claims = err ? NULL : jwt_claims(&jwt);
+    json_t *claims = err ? NULL : jwt_claims_parse(&jwt);
     err = err ? RT_ENOTFOUND : token_verify(openid, request, &jwt, claims, why);
     const char *fault =
         err ? NULL : jwt_identity_read(claims, role_claim, openid->roles_claim, arena, identity);
@@ -159,7 +159,7 @@ rt_err broker_openid_check(const struct broker_openid *openid,
 void broker_openid_await_keys(const struct broker_openid *openid, struct rt_bytes token,
                               struct broker_key_wait *wait, broker_key_wait_fn *done) {
     struct jwt jwt;
-    json_t *claims = jwt_parse(&jwt, token, NULL) ? NULL : jwt_claims(&jwt);
+    json_t *claims = jwt_parse(&jwt, token, NULL) ? NULL : jwt_claims_parse(&jwt);
     issuers_await(openid->issuers, issuer_of(claims), key_id_of(&jwt), wait, done);
     json_decref(claims);
     jwt_fini(&jwt);

@@ -36,7 +36,7 @@ struct request {
 
 // EDITING, on the first loop
 
-static json_t *object_in(json_t *parent, struct rt_bytes name) {
+static json_t *object_ensure(json_t *parent, struct rt_bytes name) {
     if (!json_object_getn(parent, (const char *)name.data, name.size))
         json_object_setn_new_nocheck(parent, (const char *)name.data, name.size, json_object());
     return json_object_getn(parent, (const char *)name.data, name.size);
@@ -44,7 +44,7 @@ static json_t *object_in(json_t *parent, struct rt_bytes name) {
 
 static void change_queue(struct origin_notes *self, struct rt_bytes space, struct rt_bytes key,
                          json_t *change) {
-    json_t *queued = object_in(object_in(self->waiting, space), key), *member;
+    json_t *queued = object_ensure(object_ensure(self->waiting, space), key), *member;
     const char *text;
     if (json_object_get(change, CLEARS)) json_object_clear(queued);
     json_object_foreach(change, text, member)
@@ -114,7 +114,7 @@ static void edit_begin(struct rt_timer *timer) {
     broker_table_edit_start(&self->edit, self->tables);
 }
 
-static void request_take(struct rt_task *task) {
+static void on_request(struct rt_task *task) {
     struct request *request = rt_container_of(task, struct request, task);
     struct origin_notes *self = request->notes;
     if (!self->stopped) {
@@ -142,18 +142,19 @@ static void request_post(const struct broker_auth *auth, const struct broker_nam
     request->change = change;
     rt_buf_append(&request->space, broker_name_namespace(topic));
     rt_buf_append(&request->key, broker_origins_key(topic));
-    rt_task_init(&request->task, request_take, "auth.origin");
+    rt_task_init(&request->task, on_request, "auth.origin");
     rt_post(rt_machine_loop(request->notes->machine, 0), &request->task);
 }
 
 // Returns the full name of the partitioned topic, if `topic` is a partition.
-static struct rt_bytes whole_of(const struct broker_name *topic) {
+static struct rt_bytes base_topic_of(const struct broker_name *topic) {
     const size_t suffix = topic->local.size - broker_name_base_local(topic).size;
     return RT_BYTES(topic->full.data, topic->full.size - suffix);
 }
 
-static void missing_add(json_t *change, const struct broker_name *target,
-                        const struct broker_origins *known, const struct broker_origin *origin) {
+static void origin_add_if_new(json_t *change, const struct broker_name *target,
+                              const struct broker_origins *known,
+                              const struct broker_origin *origin) {
     const bool is_named = origin->topic.full.size &&
                           rt_bytes_equal(origin->space, broker_name_namespace(target)) &&
                           broker_rules_name_copy(broker_name_base_local(target),
@@ -175,60 +176,61 @@ static bool change_post(const struct broker_auth *auth, const struct broker_name
 
 // Returns the origins that `target` lacks for dead letters of `source`, or NULL if the table cannot
 // be read. The source's own origins are copied, so they outlast its deletion.
-static json_t *missing_of(const struct broker_auth *auth, const struct broker_name *source,
-                          const struct broker_name *target, bool is_in_letters,
-                          const struct broker_origins **known) {
+static json_t *missing_origins_list(const struct broker_auth *auth,
+                                    const struct broker_name *source,
+                                    const struct broker_name *target, bool is_in_letters,
+                                    const struct broker_origins **known) {
     const struct broker_origins *earlier = NULL;
-    const struct broker_origin own = {whole_of(source), broker_name_namespace(source), *source,
+    const struct broker_origin own = {base_topic_of(source), broker_name_namespace(source), *source,
                                       is_in_letters};
     if (broker_origins_find(broker_auth_tables(auth), target, known) ||
         broker_origins_find(broker_auth_tables(auth), source, &earlier))
         return NULL;
     json_t *change = json_object();
-    missing_add(change, target, *known, &own);
+    origin_add_if_new(change, target, *known, &own);
     for (size_t i = 0; earlier && i < earlier->count; i++)
-        missing_add(change, target, *known, &earlier->items[i]);
+        origin_add_if_new(change, target, *known, &earlier->items[i]);
     return change;
 }
 
-bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
-                        struct rt_bytes target, bool is_in_letters) {
+bool broker_origin_record(const struct broker_auth *auth, struct rt_bytes source,
+                          struct rt_bytes target, bool is_in_letters) {
     const struct broker_origins *known = NULL;
     struct broker_name from, to;
     if (!source.size || !target.size || broker_name_parse(source, &from) ||
         broker_name_parse(target, &to))
         return true;
-    json_t *change = missing_of(auth, &from, &to, is_in_letters, &known);
+    json_t *change = missing_origins_list(auth, &from, &to, is_in_letters, &known);
     return change && change_post(auth, &to, change);
 }
 
-bool broker_unknown_origin_note(const struct broker_auth *auth, const struct broker_name *target,
-                                bool is_in_letters) {
+bool broker_unknown_origin_record(const struct broker_auth *auth, const struct broker_name *target,
+                                  bool is_in_letters) {
     const struct broker_origins *known = NULL;
     const struct broker_origin all = {
         .text = target->tenant, .space = target->tenant, .is_in_letters = is_in_letters};
     if (broker_origins_find(broker_auth_tables(auth), target, &known)) return false;
     if (broker_origins_cover(known, &all)) return true;
     json_t *change = json_object();
-    missing_add(change, target, known, &all);
+    origin_add_if_new(change, target, known, &all);
     return change_post(auth, target, change);
 }
 
-bool broker_claimed_origin_note(const struct broker_auth *auth, struct rt_bytes source,
-                                const struct broker_name *target) {
+bool broker_claimed_origin_record(const struct broker_auth *auth, struct rt_bytes source,
+                                  const struct broker_name *target) {
     const struct broker_origins *known = NULL;
     struct broker_name from;
     // No broker moves dead letters to another tenant.
     if (broker_name_parse(source, &from) || !rt_bytes_equal(from.tenant, target->tenant))
         return true;
-    json_t *change = missing_of(auth, &from, target, false, &known);
+    json_t *change = missing_origins_list(auth, &from, target, false, &known);
     if (!change) return false;
     const size_t added = json_object_size(change);
     if (!added ||
         (source.size <= CLAIM_BYTES_MAX && added + (known ? known->count : 0) <= CLAIMS_MAX))
         return change_post(auth, target, change);
     json_decref(change);
-    return broker_unknown_origin_note(auth, target, false);
+    return broker_unknown_origin_record(auth, target, false);
 }
 
 void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic) {

@@ -9,16 +9,16 @@
 // apply to `target`. If not, it starts storing these origins, and the caller retries a moment
 // later. Both are full names; returns true if one is empty. Origins are stored even with
 // authorization off, since it may be turned on later.
-bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
-                        struct rt_bytes target, bool is_in_letters);
-// Loop: any. Like broker_origin_note, for dead letters that may come from any topic of the target's
-// tenant.
-bool broker_unknown_origin_note(const struct broker_auth *auth, const struct broker_name *target,
-                                bool is_in_letters);
-// Loop: any. Like broker_origin_note, for a source that a client may have made up. Only a few such
-// sources are stored for a topic; further ones count as unknown origins.
-bool broker_claimed_origin_note(const struct broker_auth *auth, struct rt_bytes source,
-                                const struct broker_name *target);
+bool broker_origin_record(const struct broker_auth *auth, struct rt_bytes source,
+                          struct rt_bytes target, bool is_in_letters);
+// Loop: any. Like broker_origin_record, for dead letters that may come from any topic of the
+// target's tenant.
+bool broker_unknown_origin_record(const struct broker_auth *auth, const struct broker_name *target,
+                                  bool is_in_letters);
+// Loop: any. Like broker_origin_record, for a source that a client may have made up. Only a few
+// such sources are stored for a topic; further ones count as unknown origins.
+bool broker_claimed_origin_record(const struct broker_auth *auth, struct rt_bytes source,
+                                  const struct broker_name *target);
 // Loop: any. Removes the origins of a topic that was deleted with its messages.
 void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic);
 

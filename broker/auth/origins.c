@@ -59,7 +59,8 @@ rt_err broker_origins_find(const struct broker_tables *tables, const struct brok
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
 
-static bool has(const struct broker_origins *origins, struct rt_bytes text, bool is_in_letters) {
+static bool has_origin(const struct broker_origins *origins, struct rt_bytes text,
+                       bool is_in_letters) {
     const struct broker_origin wanted = {.text = text};
     const struct broker_origin *found =
         bsearch(&wanted, origins->items, origins->count, sizeof(wanted), origin_compare);
@@ -68,8 +69,8 @@ static bool has(const struct broker_origins *origins, struct rt_bytes text, bool
 
 bool broker_origins_cover(const struct broker_origins *origins,
                           const struct broker_origin *origin) {
-    return origins && (has(origins, origin->text, origin->is_in_letters) ||
-                       has(origins, origin->space, origin->is_in_letters));
+    return origins && (has_origin(origins, origin->text, origin->is_in_letters) ||
+                       has_origin(origins, origin->space, origin->is_in_letters));
 }
 
 void broker_origin_add(json_t *value, struct rt_bytes text, bool is_in_letters) {

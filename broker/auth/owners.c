@@ -12,14 +12,15 @@
 
 // NAMES
 
-static bool group_own(struct broker_owned *owned, bool is_of_rocketmq, struct rt_bytes name) {
+static bool owned_from_group(struct broker_owned *owned, bool is_of_rocketmq,
+                             struct rt_bytes name) {
     owned->kind = is_of_rocketmq ? BROKER_OWNED_ROCKETMQ_GROUP : BROKER_OWNED_KAFKA_GROUP;
     owned->name = name;
     // TOOLS_CONSUMER has no owner, because every mqadmin reads as this group.
     return !is_of_rocketmq || !rt_bytes_equal(name, RT_BYTES_LITERAL("TOOLS_CONSUMER"));
 }
 
-static bool subscription_own(struct broker_owned *owned, struct rt_bytes name) {
+static bool owned_from_subscription(struct broker_owned *owned, struct rt_bytes name) {
     const char *const mirror = broker_mirror_traits(BROKER_MIRRORS_OF_ROCKETMQ)->prefix;
     const bool is_of_rocketmq =
         rt_bytes_strip(&name, BROKER_POP_GROUP_PREFIX) || rt_bytes_strip(&name, mirror);
@@ -28,11 +29,11 @@ static bool subscription_own(struct broker_owned *owned, struct rt_bytes name) {
         return false;
     owned->question = (struct broker_question){
         .resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ, .name = name};
-    return group_own(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
+    return owned_from_group(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
 }
 
 // A group of producers is to RocketMQ what a transactional id is to Kafka.
-static bool staging_own(struct broker_owned *owned, const struct broker_name *topic) {
+static bool owned_from_staging(struct broker_owned *owned, const struct broker_name *topic) {
     struct rt_bytes target;
     const enum broker_half_role half = broker_half_role_of(topic, &target);
     if (half != BROKER_HALF_STAGING && half != BROKER_HALF_LETTERS) return false;
@@ -57,14 +58,14 @@ bool broker_owned_of(const struct broker_access_request *access_request,
                                    .question = *question};
     if (question->resource == BROKER_ON_TRANSACTIONAL_ID) return true;
     if (question->resource == BROKER_ON_GROUP)
-        return group_own(
+        return owned_from_group(
             owned, rt_bytes_equal(question->client, RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ)),
             question->name);
     if (access_request->action != BROKER_PRODUCE && access_request->action != BROKER_CONSUME)
         return false;
-    if (access_request->topic && staging_own(owned, access_request->topic)) return true;
+    if (access_request->topic && owned_from_staging(owned, access_request->topic)) return true;
     return question->resource == BROKER_ON_DEFAULT &&
-           subscription_own(owned, access_request->subscription);
+           owned_from_subscription(owned, access_request->subscription);
 }
 
 // Only the grant on `topic` counts, not those on other topics, so the cost does not grow with their
@@ -72,7 +73,8 @@ bool broker_owned_of(const struct broker_access_request *access_request,
 bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
                                      struct broker_access_request *access_request) {
     struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
-    (void)subscription_own(&owned, subscription);  // a group that can have no owner counts too
+    (void)owned_from_subscription(&owned,
+                                  subscription);  // a group that can have no owner counts too
     if (owned.question.resource != BROKER_ON_GROUP) return false;
     *access_request = (struct broker_access_request){.action = BROKER_CONSUME,
                                                      .topic = topic,
@@ -104,7 +106,7 @@ struct rt_bytes broker_owned_key(const struct broker_owned *owned,
 
 // OWNERS
 
-static uint64_t ms_of(const json_t *claim) {
+static uint64_t claim_time_ms(const json_t *claim) {
     return (uint64_t)json_integer_value(json_object_get(claim, "ms"));
 }
 
@@ -120,9 +122,9 @@ static rt_err owner_parse(struct rt_bytes key, const json_t *json, struct rt_are
         const char *cluster = json_string_value(json_object_get(claim, "cluster"));
         if (!role || !cluster)
             return rt_why_set(why, RT_EINVAL, "An owner has a role and a cluster");
-        claims[i] = (struct broker_name_owner){rt_arena_copy(arena, rt_bytes_of(role)),
-                                               rt_arena_copy(arena, rt_bytes_of(cluster)),
-                                               ms_of(claim), i + 1 < count ? &claims[i + 1] : NULL};
+        claims[i] = (struct broker_name_owner){
+            rt_arena_copy(arena, rt_bytes_of(role)), rt_arena_copy(arena, rt_bytes_of(cluster)),
+            claim_time_ms(claim), i + 1 < count ? &claims[i + 1] : NULL};
     }
     return RT_OK;
 }
@@ -178,7 +180,7 @@ static bool is_closed(const json_t *claim) {
 }
 
 static bool precedes(const json_t *a, const json_t *b) {
-    if (ms_of(a) != ms_of(b)) return ms_of(a) < ms_of(b);
+    if (claim_time_ms(a) != claim_time_ms(b)) return claim_time_ms(a) < claim_time_ms(b);
     if (is_closed(a) != is_closed(b)) return is_closed(a);
     return strcmp(rt_json_text_of(a, "cluster"), rt_json_text_of(b, "cluster")) < 0;
 }
@@ -187,7 +189,7 @@ static bool precedes(const json_t *a, const json_t *b) {
 // longest.
 static void claim_insert(json_t *claims, const json_t *former, const char *cluster,
                          const char *role, uint64_t ms) {
-    if (is_closed(former) && ms == ms_of(former)) role = BROKER_OWN_ROLE;
+    if (is_closed(former) && ms == claim_time_ms(former)) role = BROKER_OWN_ROLE;
     json_t *claim = json_pack("{so so sI}", "role", rt_json_text(rt_bytes_of(role)), "cluster",
                               rt_json_text(rt_bytes_of(cluster)), "ms", (json_int_t)ms);
     size_t at = 0;
@@ -202,7 +204,7 @@ void broker_owner_claim_set(json_t **value, const char *cluster, const char *rol
         const json_t *claim = i ? json_array_get(others, i - 1) : former;
         const char *of = rt_json_text_of(claim, "cluster");
         if (*of && strcmp(of, cluster) != 0)
-            claim_insert(claims, former, of, rt_json_text_of(claim, "role"), ms_of(claim));
+            claim_insert(claims, former, of, rt_json_text_of(claim, "role"), claim_time_ms(claim));
     }
     if (role) claim_insert(claims, former, cluster, role, ms);
     *value = json_incref(json_array_get(claims, 0));

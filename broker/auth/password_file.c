@@ -45,7 +45,7 @@ static void warnings_log(const struct broker_passwords *users) {
 
 // READING AGAIN
 
-static void read_run(struct rt_work *work) {
+static void file_read_now(struct rt_work *work) {
     struct broker_password_file *file = rt_container_of(work, struct broker_password_file, work);
     struct rt_buf text = {0};
     struct rt_why why = {{0}};
@@ -73,7 +73,7 @@ static void round_end(struct broker_password_file *file) {
 
 // Hands the new users to each loop, from the last to the first, which then frees the former users:
 // no loop uses them any more.
-static void loop_visit(struct rt_task *task) {
+static void users_distribute(struct rt_task *task) {
     struct broker_password_file *file = rt_container_of(task, struct broker_password_file, visit);
     const unsigned index = rt_loop_index(rt_loop_current());
     file->views[index].users = file->fresh;
@@ -103,7 +103,8 @@ static void on_read(struct rt_work *work) {
 static void read_start(struct rt_timer *timer) {
     struct broker_password_file *file = rt_container_of(timer, struct broker_password_file, timer);
     file->is_busy = true;
-    rt_work_submit_detached(&file->work, timer->loop, read_run, on_read, "broker.password_file");
+    rt_work_submit_detached(&file->work, timer->loop, file_read_now, on_read,
+                            "broker.password_file");
 }
 
 const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file) {
@@ -155,7 +156,7 @@ rt_err broker_password_file_open(struct rt_machine *machine, const char *given,
 
 void broker_password_file_start(struct broker_password_file *file) {
     if (!file->path) return;
-    rt_task_init(&file->visit, loop_visit, "broker.password_file");
+    rt_task_init(&file->visit, users_distribute, "broker.password_file");
     rt_timer_init(&file->timer, file->machine->loops[0], read_start, "broker.password_file");
     round_end(file);
 }
@@ -167,8 +168,8 @@ static void reading_stop(struct rt_task *task) {
     if (!file->is_busy) round_end(file);
 }
 
-struct rt_task *broker_password_file_stopper(struct broker_password_file *file,
-                                             struct rt_task *stopped) {
+struct rt_task *broker_password_file_stop_task(struct broker_password_file *file,
+                                               struct rt_task *stopped) {
     if (!file->path) return stopped;
     file->stopped = stopped;
     rt_task_init(&file->stopper, reading_stop, "broker.password_file");

@@ -16,8 +16,8 @@ rt_err broker_password_file_open(struct rt_machine *machine, const char *given,
                                  struct broker_password_file **file, struct rt_why *why);
 void broker_password_file_start(struct broker_password_file *file);
 // Returns a task that ends the reading, and then defers `stopped`.
-struct rt_task *broker_password_file_stopper(struct broker_password_file *file,
-                                             struct rt_task *stopped);
+struct rt_task *broker_password_file_stop_task(struct broker_password_file *file,
+                                               struct rt_task *stopped);
 void broker_password_file_close(struct broker_password_file *file);  // may be NULL
 
 // The users are valid until the caller returns to its loop, and may be NULL.

@@ -13,7 +13,7 @@
 enum { SOURCES_MAX = 8 };  // of a shadow of a shadow, and so on
 
 // A record is empty if it was only created as the parent of another one.
-rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
+rt_err broker_auth_record_parse(struct rt_bytes data, json_t **record) {
     struct rt_why why = {{0}};
     *record = NULL;
     if (!data.size || !rt_json_parse(data, record, &why)) return RT_OK;
@@ -83,7 +83,7 @@ static void permit_end(struct broker_permit *permit, rt_err err) {
     json_decref(space);
 }
 
-static void source_seek(struct broker_permit *permit);
+static void shadow_source_find(struct broker_permit *permit);
 
 // Each step on the way to a shadow's source decides anew, since the rules may have changed.
 static void permit_decide(struct broker_permit *permit, bool may_have_source) {
@@ -104,7 +104,7 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
     }
     if (!decision->err && may_have_source && broker_may_be_denied(&by, &asking)) {
         *decision = (struct broker_decision){0};  // its rule does not outlast the turn
-        return source_seek(permit);
+        return shadow_source_find(permit);
     }
     if (permit->reason) broker_decision_print(&by, &asking, decision, permit->reason);
     if (decision->err == RT_EACCESS && permit->is_audited)
@@ -115,7 +115,7 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
 // THE SOURCE OF A SHADOW is in the record of its partitioned topic, or else in that of its log.
 // The topic of a queue with x-pulsar-topic counts as a shadow of that topic.
 
-static void source_take(struct broker_permit *permit, struct rt_bytes given) {
+static void source_apply(struct broker_permit *permit, struct rt_bytes given) {
     struct rt_buf full = {0};
     struct broker_name source = {0};
     broker_name_complete(given, &full);
@@ -129,13 +129,13 @@ static void source_take(struct broker_permit *permit, struct rt_bytes given) {
     permit_decide(permit, is_shadow);
 }
 
-static void on_log(struct meta_record_op *op, rt_err err) {
+static void on_log_record(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     struct rt_bytes source = RT_BYTES("", 0);
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
     if (!err) err = shadow_origin_of_log(op->data, &permit->arena, &source);
     if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
-    source_take(permit, source);
+    source_apply(permit, source);
 }
 
 static void path_read(struct broker_permit *permit, struct rt_buf *path,
@@ -154,15 +154,15 @@ static void on_partitions(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
     if (!err) broker_partitions_source(op->data, -1, &text);
     if (text.size) {
-        source_take(permit, rt_buf_bytes(&text));
+        source_apply(permit, rt_buf_bytes(&text));
         return rt_buf_fini(&text);
     }
     rt_buf_print(&text, "/managed-ledgers/");
     broker_name_managed(&permit->source, &text);
-    path_read(permit, &text, on_log);
+    path_read(permit, &text, on_log_record);
 }
 
-static void source_seek(struct broker_permit *permit) {
+static void shadow_source_find(struct broker_permit *permit) {
     struct rt_buf path = {0};
     if (!permit->source_count) permit->source = *permit->access_request.topic;
     broker_partitions_path(&permit->source, &path);
@@ -174,7 +174,7 @@ static void source_seek(struct broker_permit *permit) {
 static void record_get(struct broker_permit *permit);
 
 // Owns `record`, which is NULL after an error or if the record is empty.
-static void record_got(struct broker_permit *permit, rt_err err, json_t *record) {
+static void record_apply(struct broker_permit *permit, rt_err err, json_t *record) {
     if (permit->has_tenant) {
         if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
         permit->space_record = record;
@@ -197,13 +197,13 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         err ? NULL
             : broker_grant_records_find(broker_auth_grant_records(permit->auth), permit->path, op);
     if (!err && !record) {
-        err = broker_auth_record(op->data, &record);
+        err = broker_auth_record_parse(op->data, &record);
         broker_grants_index(record);
         if (record)
             broker_grant_records_keep(broker_auth_grant_records(permit->auth), permit->path, op,
                                       record);
     }
-    record_got(permit, err, record);
+    record_apply(permit, err, record);
 }
 
 static void record_read(struct broker_permit *permit) {
@@ -217,7 +217,7 @@ static void on_version(struct meta_record_op *op, rt_err err) {
     json_t *record =
         err ? NULL
             : broker_grant_records_find(broker_auth_grant_records(permit->auth), permit->path, op);
-    if (err || record) return record_got(permit, err, record);
+    if (err || record) return record_apply(permit, err, record);
     record_read(permit);
 }
 

@@ -17,7 +17,7 @@ static json_t *member(const json_t *object, struct rt_bytes name) {
     return json_object_getn(object, (const char *)name.data, name.size);
 }
 
-static void tenant_note(json_t *deniers, struct rt_bytes space) {
+static void tenant_add(json_t *deniers, struct rt_bytes space) {
     const struct rt_bytes tenant = broker_tenant_of(space);
     json_object_setn_nocheck(deniers, (const char *)tenant.data, tenant.size, json_true());
 }
@@ -27,7 +27,7 @@ static const char *key_of(struct rt_bytes name, char key[KEY_SIZE]) {
     return key;
 }
 
-static void claims_note(json_t *claimers, const struct broker_rules *rules) {
+static void claims_index(json_t *claimers, const struct broker_rules *rules) {
     const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
     char room[KEY_SIZE];
     for (size_t i = 0; i < acls->count; i++) {
@@ -41,26 +41,26 @@ static void claims_note(json_t *claimers, const struct broker_rules *rules) {
 }
 
 // Adds what the entry's rules deny and claim to `deniers` and `claimers`. Either set may be NULL.
-static void entry_note(struct rt_bytes space, const struct broker_entry *entry, json_t *deniers,
-                       json_t *claimers) {
+static void entry_index(struct rt_bytes space, const struct broker_entry *entry, json_t *deniers,
+                        json_t *claimers) {
     const struct broker_rules *rules = entry->value;
-    if (claimers && broker_rules_claim(rules, NULL)) claims_note(claimers, rules);
+    if (claimers && broker_rules_claim(rules, NULL)) claims_index(claimers, rules);
     if (!deniers || !rules->denies_topics) return;
     if (strcmp(rules->principal, BROKER_PRINCIPAL_EVERYBODY) == 0 ||
         strcmp(rules->principal, BROKER_PRINCIPAL_ANONYMOUS) == 0)
-        tenant_note(deniers, space);
+        tenant_add(deniers, space);
     else
         json_object_set(deniers, rules->principal, json_true());
 }
 
-static rt_err table_note(const struct broker_rule_index *index, struct rt_bytes space,
-                         json_t *deniers, json_t *claimers) {
+static rt_err table_index(const struct broker_rule_index *index, struct rt_bytes space,
+                          json_t *deniers, json_t *claimers) {
     const struct broker_table *table = NULL;
     const struct broker_entry *entry = NULL;
     rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
     while (!err) {
         err = broker_table_next(table, entry ? entry->key : RT_BYTES_LITERAL(""), &entry);
-        if (!err) entry_note(space, entry, deniers, claimers);
+        if (!err) entry_index(space, entry, deniers, claimers);
     }
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
@@ -78,7 +78,7 @@ static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind
     const struct broker_entry *entry = NULL;
     if (kind != BROKER_TABLE_RULES) return;
     rt_err err = key.size ? broker_tables_find(index->tables, kind, space, key, &entry) : RT_EAGAIN;
-    if (!err) entry_note(space, entry, index->deniers, member(index->claimers, space));
+    if (!err) entry_index(space, entry, index->deniers, member(index->claimers, space));
     if ((err && err != RT_ENOTFOUND) || ++index->change_count % CHANGES_MAX == 0) sets_drop(index);
 }
 
@@ -95,12 +95,12 @@ void broker_rule_index_fini(struct broker_rule_index *index) {
 }
 
 // Returns NULL if the table cannot be read.
-static json_t *claimers_of(struct broker_rule_index *index, struct rt_bytes space) {
+static json_t *claimers_ensure(struct broker_rule_index *index, struct rt_bytes space) {
     json_t *claimers = member(index->claimers, space);
     if (claimers) return claimers;
     watch_begin(index);
     claimers = json_object();
-    if (table_note(index, space, NULL, claimers)) {
+    if (table_index(index, space, NULL, claimers)) {
         json_decref(claimers);
         return NULL;
     }
@@ -128,7 +128,7 @@ struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, st
     char key[KEY_SIZE];
     rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
     if (!err && !table) return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
-    const json_t *claimers = err ? NULL : claimers_of(index, space);
+    const json_t *claimers = err ? NULL : claimers_ensure(index, space);
     if (!claimers) return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
     const struct broker_ruling ruling =
         set_search(json_object_get(claimers, key_of(question->name, key)), table, question);
@@ -143,10 +143,11 @@ static void deniers_build(struct broker_rule_index *index) {
     index->deniers = json_object();
     index->damaged = json_object();
     for (size_t i = 0;; i++) {
-        const struct rt_bytes space = broker_tables_space(index->tables, BROKER_TABLE_RULES, i);
+        const struct rt_bytes space =
+            broker_tables_namespace_at(index->tables, BROKER_TABLE_RULES, i);
         if (!space.size) return;
-        if (!table_note(index, space, index->deniers, NULL)) continue;
-        tenant_note(index->deniers, space);
+        if (!table_index(index, space, index->deniers, NULL)) continue;
+        tenant_add(index->deniers, space);
         json_object_setn_nocheck(index->damaged, (const char *)space.data, space.size, json_true());
     }
 }

@@ -138,7 +138,7 @@ rt_err broker_token_check(const struct broker_tokens *tokens, struct rt_bytes to
     rt_err err = jwt_parse(&jwt, token, why);
     bool is_valid =
         !err && is_signed(tokens, jwt.algorithm, jwt.signed_part, rt_buf_bytes(&jwt.signature));
-    json_t *claims = is_valid ? jwt_claims(&jwt) : NULL;
+    json_t *claims = is_valid ? jwt_claims_parse(&jwt) : NULL;
     jwt_fini(&jwt);
     if (err) return err;
     if (!claims) return rt_why_set(why, RT_EACCESS, "the token's signature is not valid");

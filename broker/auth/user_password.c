@@ -114,7 +114,7 @@ json_t *broker_password_of_verifiers(const json_t *record) {
 
 // PASSWORDS IN CLEAR
 
-static rt_err clear_validate(struct rt_bytes clear, struct rt_why *why) {
+static rt_err cleartext_validate(struct rt_bytes clear, struct rt_why *why) {
     if (clear.size && clear.size <= BROKER_PASSWORD_BYTES_MAX && !memchr(clear.data, 0, clear.size))
         return RT_OK;
     return rt_why_set(why, RT_EINVAL, "A password has 1 to %d bytes, none of which is NUL",
@@ -147,7 +147,7 @@ static json_t *password_derive(const json_t *former, struct rt_bytes clear,
 
 rt_err broker_password_make_now(const json_t *former, struct rt_bytes clear, const uint8_t *entropy,
                                 json_t **password, struct rt_why *why) {
-    rt_err err = clear_validate(clear, why);
+    rt_err err = cleartext_validate(clear, why);
     if (!err) *password = password_derive(former, clear, entropy);
     return err;
 }
@@ -161,12 +161,12 @@ struct making {
     void *owner;
 };
 
-static void making_run(struct rt_work *work) {
+static void password_hash_work(struct rt_work *work) {
     struct making *self = rt_container_of(work, struct making, work);
     self->password = password_derive(self->former, rt_buf_bytes(&self->clear), self->entropy);
 }
 
-static void on_made(struct rt_work *work) {
+static void on_derived(struct rt_work *work) {
     struct making *self = rt_container_of(work, struct making, work);
     self->made(self->owner, self->password);
     json_decref(self->former);
@@ -177,12 +177,13 @@ static void on_made(struct rt_work *work) {
 // The work is detached, since the machine's few workers also serve storage.
 rt_err broker_password_make(struct rt_loop *loop, const json_t *former, struct rt_bytes clear,
                             void *owner, broker_password_made_fn *made, struct rt_why *why) {
-    rt_err err = clear_validate(clear, why);
+    rt_err err = cleartext_validate(clear, why);
     if (err) return err;
     struct making *self = RT_NEW(struct making);
     *self = (struct making){.former = json_deep_copy(former), .made = made, .owner = owner};
     rt_buf_append(&self->clear, clear);
     rt_machine_entropy(rt_loop_machine(loop), self->entropy, sizeof(self->entropy));
-    rt_work_submit_detached(&self->work, loop, making_run, on_made, "broker.new_password");
+    rt_work_submit_detached(&self->work, loop, password_hash_work, on_derived,
+                            "broker.new_password");
     return RT_OK;
 }

@@ -7,7 +7,7 @@ static void fail(struct backup_base *self, rt_err err, const struct rt_why *why)
     self->done(self, err);
 }
 
-static void fetch(struct backup_base *self);
+static void latest_fetch(struct backup_base *self);
 
 static void on_fetched(struct backup_fetch *done, rt_err err) {
     struct backup_base *self = rt_container_of(done, struct backup_base, fetch);
@@ -19,7 +19,7 @@ static void on_fetched(struct backup_fetch *done, rt_err err) {
     self->is_reusable = !err && done->manifest.is_sealed && done->manifest.key;
     if (self->is_checkpoint && !self->is_reusable) {
         self->is_checkpoint = false;
-        return fetch(self);
+        return latest_fetch(self);
     }
     self->manifest = err ? NULL : &done->manifest;
     self->done(self, RT_OK);
@@ -27,7 +27,7 @@ static void on_fetched(struct backup_fetch *done, rt_err err) {
 
 // Fetches the newest checkpoint or manifest. A checkpoint suffices, because it lists all pieces of
 // the previous backup that are still needed.
-static void fetch(struct backup_base *self) {
+static void latest_fetch(struct backup_base *self) {
     const struct backup_listing *from = self->is_checkpoint ? &self->checkpoints : &self->manifests;
     if (!from->count) return self->done(self, RT_OK);
     self->fetch.object = &from->objects[from->count - 1];
@@ -47,7 +47,7 @@ static void on_checkpoints(struct backup_listing *listing, rt_err err) {
     struct backup_base *self = rt_container_of(listing, struct backup_base, checkpoints);
     if (err) return fail(self, err, &listing->list.why);
     self->is_checkpoint = backup_listing_last(listing) > backup_listing_last(&self->manifests);
-    fetch(self);
+    latest_fetch(self);
 }
 
 static void on_packs(struct backup_listing *listing, rt_err err) {
@@ -55,7 +55,7 @@ static void on_packs(struct backup_listing *listing, rt_err err) {
     if (err) return fail(self, err, &listing->list.why);
     const uint64_t unfinished = backup_listing_unfinished(&self->packs, &self->manifests);
     self->next_id = (unfinished ? unfinished : backup_listing_last(&self->manifests)) + 1;
-    if (!unfinished) return fetch(self);
+    if (!unfinished) return latest_fetch(self);
     list(self, &self->checkpoints, BACKUP_CHECKPOINTS, on_checkpoints);
 }
 

@@ -12,7 +12,7 @@ static void on_saved(struct backup_save *save, rt_err err) {
     finish(rt_container_of(save, struct backup_checkpoint, save));
 }
 
-static void wait_end(struct backup_checkpoint *self) {
+static void save_when_ready(struct backup_checkpoint *self) {
     if (--self->waits) return;
     if (self->is_given_up || self->is_too_large) return finish(self);
     const char *key = backup_object_key(self->place, BACKUP_CHECKPOINTS, self->manifest.instance,
@@ -28,7 +28,7 @@ static void encode_run(struct rt_work *work) {
 }
 
 static void on_encoded(struct rt_work *work) {
-    wait_end(rt_container_of(work, struct backup_checkpoint, work));
+    save_when_ready(rt_container_of(work, struct backup_checkpoint, work));
 }
 
 void backup_checkpoint_start(struct backup_checkpoint *self) {
@@ -38,5 +38,5 @@ void backup_checkpoint_start(struct backup_checkpoint *self) {
 
 void backup_checkpoint_pack_ended(struct backup_checkpoint *self, rt_err err) {
     self->is_given_up |= err != RT_OK;
-    wait_end(self);
+    save_when_ready(self);
 }

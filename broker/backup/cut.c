@@ -34,7 +34,7 @@ struct change {
     int64_t attempt;
 };
 
-static void turn_await(struct backup_cut *cut) {
+static void turn_poll_later(struct backup_cut *cut) {
     cut->is_called = false;
     rt_timer_after(&cut->timer, RT_NS_PER_S);
 }
@@ -45,7 +45,7 @@ static void on_changed(struct meta_client_op *op, rt_err err, const struct proto
     const bool has_failed = err && cut && cut->is_called && cut->attempt == change->attempt;
     (void)reply;
     if (has_failed && op->zk_err == PROTO_ZK_ERR_NODEEXISTS)
-        turn_await(cut);
+        turn_poll_later(cut);
     else if (has_failed)
         finish(cut, rt_why_set(&cut->why, err, "writing " BACKUP_CALL_PATH ": %s",
                                op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
@@ -59,7 +59,7 @@ static struct meta_client_op *change_new(struct backup_cut *cut) {
     return &change->op;
 }
 
-static void folder_make(struct backup_cut *cut, const char *path) {
+static void folder_ensure(struct backup_cut *cut, const char *path) {
     if (backup_tree_find(&cut->tree, path)) return;
     meta_client_create(cut->tree.client, change_new(NULL), rt_bytes_of(path), (struct rt_bytes){0},
                        PROTO_ZK_MODE_PERSISTENT, NULL, on_changed);
@@ -69,7 +69,7 @@ static void node_delete(struct backup_cut *cut, const char *path, int32_t versio
     meta_client_delete(cut->tree.client, change_new(NULL), rt_bytes_of(path), version, on_changed);
 }
 
-static void call(struct backup_cut *cut, enum backup_stage stage, uint64_t limit_ms) {
+static void stage_announce(struct backup_cut *cut, enum backup_stage stage, uint64_t limit_ms) {
     struct meta_client *client = cut->tree.client;
     const struct rt_bytes path = RT_BYTES_LITERAL(BACKUP_CALL_PATH);
     char text[128];
@@ -81,8 +81,8 @@ static void call(struct backup_cut *cut, enum backup_stage stage, uint64_t limit
     if (cut->is_called)
         return meta_client_set(client, change_new(cut), path, rt_bytes_of(text), -1, on_changed);
     cut->is_called = true;
-    folder_make(cut, "/admin");
-    folder_make(cut, BACKUP_RECORDS);
+    folder_ensure(cut, "/admin");
+    folder_ensure(cut, BACKUP_RECORDS);
     meta_client_create(client, change_new(cut), path, rt_bytes_of(text), PROTO_ZK_MODE_EPHEMERAL,
                        NULL, on_changed);
 }
@@ -147,13 +147,13 @@ static void attempt_begin(struct backup_cut *cut) {
     cut->attempt = (int64_t)rt_random_below(rt_loop_random(cut->loop), UINT64_C(1) << 52) + 1;
     cut->is_partial = false;
     cut->wall_ms = wall_ms(cut);
-    call(cut, BACKUP_READY, READY_MS);
+    stage_announce(cut, BACKUP_READY, READY_MS);
 }
 
 // Returns whether another cut's call is abandoned. One of the same kind, backup or series, was left
 // by a killed broker. One that does not change was left by a failed cut whose session is still
 // open.
-static bool is_left(struct backup_cut *cut, const struct stored_call *found) {
+static bool is_abandoned(struct backup_cut *cut, const struct stored_call *found) {
     const struct proto_zk_stat *stat = &found->node->stat;
     const uint64_t now_ns = rt_loop_now(cut->loop);
     if (stat->mzxid != cut->awaited_zxid) cut->awaited_ns = now_ns;
@@ -164,9 +164,9 @@ static bool is_left(struct backup_cut *cut, const struct stored_call *found) {
            stat->ephemeral_owner != meta_client_session_id(cut->tree.client);
 }
 
-static void turn_take(struct backup_cut *cut) {
+static void turn_try_acquire(struct backup_cut *cut) {
     const struct stored_call found = call_find(cut);
-    if (found.node && !is_left(cut, &found)) return;
+    if (found.node && !is_abandoned(cut, &found)) return;
     if (found.node) node_delete(cut, BACKUP_CALL_PATH, found.node->stat.version);
     attempt_begin(cut);
 }
@@ -177,7 +177,8 @@ static void attempt_fail(struct backup_cut *cut) {
         return finish(
             cut, rt_why_prefix(&cut->why, RT_ETIMEDOUT, "no cut in %d attempts", ATTEMPTS_MAX));
     rt_log_info("backup", "a cut was given up and is repeated: %s", cut->why.text);
-    call(cut, BACKUP_OFF, rt_retry_ns(cut->loop, RT_RETRY_SHORT, cut->failures + 1) / RT_NS_PER_MS);
+    stage_announce(cut, BACKUP_OFF,
+                   rt_retry_ns(cut->loop, RT_RETRY_SHORT, cut->failures + 1) / RT_NS_PER_MS);
     backup_tree_thaw(&cut->tree);
 }
 
@@ -227,7 +228,7 @@ static bool has_answered(struct backup_cut *cut, const char *broker) {
 }
 
 // Returns a registered broker that has not answered, or NULL.
-static const char *absentee_find(struct backup_cut *cut) {
+static const char *silent_broker_find(struct backup_cut *cut) {
     rt_list_each (link, &cut->tree.noted) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
         if (is_below(node, BACKUP_BROKERS) && node->stat.ctime_ms >= cut->alone_since_ms &&
@@ -253,7 +254,7 @@ static rt_err answers_check(struct backup_cut *cut) {
     if (late)
         return rt_why_set(&cut->why, RT_EAGAIN, "the broker %s did not pause within %d ms", late,
                           BACKUP_PAUSE_MAX_MS);
-    const char *missing = absentee_find(cut);
+    const char *missing = silent_broker_find(cut);
     if (!missing) return RT_OK;
     return rt_why_set(&cut->why, RT_EAGAIN,
                       "the broker %s is registered and takes no part in the backup: it has just "
@@ -268,7 +269,7 @@ struct survey {
     bool has_grown;
 };
 
-static struct survey survey_make(struct backup_cut *cut) {
+static struct survey answers_summarize(struct backup_cut *cut) {
     struct survey survey = {.knows_changes = cut->last_attempt != 0};
     rt_list_each (link, &cut->tree.noted) {
         struct backup_node *node = rt_container_of(link, struct backup_node, noted);
@@ -284,7 +285,7 @@ static struct survey survey_make(struct backup_cut *cut) {
 
 // THE ENDS
 
-static bool part_take(struct backup_cut *cut, const struct backup_node *part) {
+static bool ends_chunk_parse(struct backup_cut *cut, const struct backup_node *part) {
     if (!part) return false;
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&part->data));
     if (rt_read_varint(&r) != (uint64_t)cut->attempt) return false;
@@ -298,12 +299,12 @@ static bool part_take(struct backup_cut *cut, const struct backup_node *part) {
     return rt_reader_done(&r);
 }
 
-static bool ends_take(struct backup_cut *cut, const char *member) {
+static bool ends_collect(struct backup_cut *cut, const char *member) {
     int parts = answer_of(cut, backup_tree_find(&cut->tree, member))->parts;
     for (int i = 0; i < parts; i++) {
         const char *path =
             rt_arena_print(&cut->arena, BACKUP_ENDS "%s-%d", member + strlen(BACKUP_ANSWERS), i);
-        if (!part_take(cut, backup_tree_find(&cut->tree, path))) return false;
+        if (!ends_chunk_parse(cut, backup_tree_find(&cut->tree, path))) return false;
     }
     return true;
 }
@@ -325,7 +326,7 @@ static void ends_check(struct backup_cut *cut) {
     cut->pause_ms = (rt_loop_now(cut->loop) - cut->paused_ns) / RT_NS_PER_MS;
     rt_buf_clear(&cut->ends);
     for (size_t i = 0; i < count; i++) {
-        if (ends_take(cut, members[i])) continue;
+        if (ends_collect(cut, members[i])) continue;
         rt_why_write(&cut->why, "the loop %s could not store the ends of its ledgers",
                      members[i] + strlen(BACKUP_ANSWERS));
         return attempt_fail(cut);
@@ -347,19 +348,19 @@ static void pause_skip(struct backup_cut *cut, const struct backup_node *ready) 
     finish(cut, RT_OK);
 }
 
-static void pause_call(struct backup_cut *cut, const struct backup_node *ready) {
-    const struct survey survey = survey_make(cut);
+static void pause_request(struct backup_cut *cut, const struct backup_node *ready) {
+    const struct survey survey = answers_summarize(cut);
     cut->is_partial = survey.knows_changes;
     if (cut->is_partial && !survey.has_grown && rt_list_is_empty(&cut->tree.changes))
         return pause_skip(cut, ready);
     cut->wall_ms = wall_ms(cut);
     cut->paused_ns = rt_loop_now(cut->loop);
     rt_why_write(&cut->why, "the metadata service was too busy for %d ms", BACKUP_PAUSE_MAX_MS);
-    call(cut, BACKUP_PAUSE, BACKUP_PAUSE_MAX_MS);
+    stage_announce(cut, BACKUP_PAUSE, BACKUP_PAUSE_MAX_MS);
 }
 
 static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
-    const struct survey survey = survey_make(cut);
+    const struct survey survey = answers_summarize(cut);
     if (cut->is_partial && !survey.knows_changes) {
         rt_why_write(&cut->why, "a loop has come or gone, or has given up an open ledger");
         return attempt_fail(cut);
@@ -369,7 +370,7 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
     cut->pause_zxid = pause->stat.mzxid;
     cut->zxid = meta_client_last_zxid(cut->tree.client);
     if (cut->zxid < cut->pause_zxid) cut->zxid = cut->pause_zxid;  // after meta_client_put_nodes
-    call(cut, BACKUP_RESUME, ENDS_MS);
+    stage_announce(cut, BACKUP_RESUME, ENDS_MS);
     rt_buf_clear(&cut->members);
     rt_arena_clear(&cut->arena);
     rt_list_each (link, &cut->tree.noted) {
@@ -380,7 +381,7 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
     }
 }
 
-static void derived_take(struct backup_cut *cut) {
+static void cut_derive(struct backup_cut *cut) {
     if (!cut->tree.is_listed) return;
     backup_tree_freeze(&cut->tree);
     finish(cut, cut->derive(cut));
@@ -391,8 +392,8 @@ static void tree_changed(struct backup_tree *tree, rt_err err) {
     if (err) cut->lost = err;
     if (!cut->is_taking) return;
     if (err) return finish(cut, rt_why_set(&cut->why, err, "%s", tree->why.text));
-    if (cut->derive) return derived_take(cut);
-    if (!cut->is_called) return turn_take(cut);
+    if (cut->derive) return cut_derive(cut);
+    if (!cut->is_called) return turn_try_acquire(cut);
     const struct stored_call own = call_find(cut);
     if (cut->stage == BACKUP_OFF || own.attempt != cut->attempt || own.stage != (int)cut->stage)
         return;
@@ -400,7 +401,7 @@ static void tree_changed(struct backup_tree *tree, rt_err err) {
     err = answers_check(cut);
     if (err == RT_EFAILED) return attempt_fail(cut);
     if (err) return;
-    if (cut->stage == BACKUP_READY) return pause_call(cut, own.node);
+    if (cut->stage == BACKUP_READY) return pause_request(cut, own.node);
     freeze(cut, own.node);
 }
 
@@ -412,8 +413,8 @@ static void turn_check(struct backup_cut *cut) {
     if (now_ns - cut->began_ns > TURN_MS * RT_NS_PER_MS)
         return finish(cut, rt_why_set(&cut->why, RT_ETIMEDOUT,
                                       "another cut has not ended within %d ms", TURN_MS));
-    turn_await(cut);
-    if (cut->tree.is_listed) turn_take(cut);
+    turn_poll_later(cut);
+    if (cut->tree.is_listed) turn_try_acquire(cut);
 }
 
 // A broker that does not answer at all is not worth another attempt.

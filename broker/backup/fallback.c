@@ -1,6 +1,6 @@
 #include "broker/backup/fallback.h"
 
-static void try_end(struct backup_fallback *self, rt_err err) {
+static void attempt_end(struct backup_fallback *self, rt_err err) {
     const bool may_go_on = err != RT_ECANCELED && err != RT_EUNREACHABLE;
     rt_arena_fini(&self->fetch.arena);
     if (err && may_go_on && self->tried < self->manifests->count) return backup_fallback_find(self);
@@ -8,13 +8,13 @@ static void try_end(struct backup_fallback *self, rt_err err) {
 }
 
 static void on_verified(struct backup_verify *verify, rt_err err) {
-    try_end(rt_container_of(verify, struct backup_fallback, verify), err);
+    attempt_end(rt_container_of(verify, struct backup_fallback, verify), err);
 }
 
 static void on_fetched(struct backup_fetch *fetch, rt_err err) {
     struct backup_fallback *self = rt_container_of(fetch, struct backup_fallback, fetch);
     if (!err && backup_manifest_gaps(&fetch->manifest, NULL)) err = RT_ECORRUPT;
-    if (err) return try_end(self, err);
+    if (err) return attempt_end(self, err);
     self->verify = (struct backup_verify){
         .place = self->place, .manifest = &fetch->manifest, .done = on_verified};
     backup_verify_start(&self->verify);

@@ -3,8 +3,8 @@
 static void decode_run(struct rt_work *work) {
     struct backup_fetch *fetch = rt_container_of(work, struct backup_fetch, work);
     rt_arena_fini(&fetch->arena);
-    fetch->err = backup_manifest_take(&fetch->load, fetch->object, &fetch->arena, &fetch->manifest,
-                                      &fetch->why);
+    fetch->err = backup_manifest_decode_checked(&fetch->load, fetch->object, &fetch->arena,
+                                                &fetch->manifest, &fetch->why);
     if (!fetch->err && fetch->key)
         backup_manifest_unlock(&fetch->manifest, fetch->key, &fetch->arena);
     rt_buf_fini(&fetch->load.bytes);

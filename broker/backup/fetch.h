@@ -10,7 +10,7 @@
 struct backup_fetch {
     const struct backup_object *object;  // borrowed until done
     const struct backup_key *key;        // the operator's: unlocks the manifest if it can; or NULL
-    // Errors are those of the store, and those of backup_manifest_take.
+    // Errors are those of the store, and those of backup_manifest_decode_checked.
     void (*done)(struct backup_fetch *fetch, rt_err err);
     // ----
     struct backup_manifest manifest;

@@ -44,14 +44,14 @@ static void end_if_idle(struct backup_member *self) {
 
 // ANSWERING. A write that fails is not repeated: the cut then times out.
 
-static void answer(struct backup_member *self);
+static void answer_write(struct backup_member *self);
 
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, write);
     (void)err;
     self->is_writing = false;
     if (self->closed) return end_if_idle(self);
-    answer(self);
+    answer_write(self);
 }
 
 static void on_written(struct meta_record_op *op, rt_err err) {
@@ -62,7 +62,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
 }
 
 // Prints the next record of ledger ends. Returns false if all ends have been written.
-static bool part_print(struct backup_member *self) {
+static bool ends_chunk_encode(struct backup_member *self) {
     const struct ledger_cut_end *ends = (const void *)self->ends.data;
     size_t count = self->ends.size / sizeof(*ends), first = (size_t)self->parts * PART_ENDS;
     struct rt_writer w = rt_writer_into(&self->data);
@@ -90,11 +90,11 @@ static void answer_print(struct backup_member *self) {
     if (self->stage > BACKUP_PAUSE) rt_buf_fini(&self->ends);
 }
 
-static void answer(struct backup_member *self) {
+static void answer_write(struct backup_member *self) {
     if (self->is_writing || self->is_told || self->stage == BACKUP_OFF) return;
     rt_buf_clear(&self->path);
     rt_buf_clear(&self->data);
-    if (!part_print(self)) answer_print(self);
+    if (!ends_chunk_encode(self)) answer_print(self);
     self->is_writing = true;
     meta_record_write(self->access->records, &self->write, rt_buf_bytes(&self->path),
                       rt_buf_bytes(&self->data), -1, on_written);
@@ -102,7 +102,7 @@ static void answer(struct backup_member *self) {
 
 // STAGES
 
-static void ends_note(struct backup_member *self) {
+static void ends_collect(struct backup_member *self) {
     struct ledger_client *ledgers = self->access->ledgers;
     if (self->is_series) {
         self->series_attempt = self->attempt;
@@ -110,7 +110,7 @@ static void ends_note(struct backup_member *self) {
     }
     if (self->is_partial) return;
     rt_buf_clear(&self->ends);
-    ledger_client_ends(ledgers, &self->ends);
+    ledger_client_list_ends(ledgers, &self->ends);
 }
 
 static void become(struct backup_member *self, enum backup_stage stage) {
@@ -127,10 +127,10 @@ static void become(struct backup_member *self, enum backup_stage stage) {
     self->has_grown = growth != LEDGER_GROWTH_NONE;
     if (stage == BACKUP_PAUSE) {
         ledger_client_pause(ledgers);
-        ends_note(self);
+        ends_collect(self);
         rt_timer_after(&self->limit, BACKUP_PAUSE_MAX_MS * RT_NS_PER_MS);
     }
-    answer(self);
+    answer_write(self);
 }
 
 static void limit_fire(struct rt_timer *timer) {
@@ -138,7 +138,7 @@ static void limit_fire(struct rt_timer *timer) {
 }
 
 // Stages only advance, so a loop pauses at most once in an attempt.
-static void call_obey(struct backup_member *self, struct rt_bytes text) {
+static void call_apply(struct backup_member *self, struct rt_bytes text) {
     json_t *call = NULL;
     json_int_t attempt = 0;
     int stage = BACKUP_OFF, is_series = false, is_partial = false;
@@ -167,7 +167,7 @@ static void on_followed(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, read);
     self->is_reading = false;
     if (self->closed) return end_if_idle(self);
-    call_obey(self, err ? (struct rt_bytes){0} : op->data);
+    call_apply(self, err ? (struct rt_bytes){0} : op->data);
     if (self->reads_again) return call_read(self);
     if (err && err != RT_ENOTFOUND) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
 }

@@ -10,7 +10,7 @@ static struct backup_pin *pin_of(struct meta_record_op *op) {
     return rt_container_of(op, struct backup_pin, op);
 }
 
-static void end(struct backup_pin *self, rt_err err) {
+static void pin_op_end(struct backup_pin *self, rt_err err) {
     const char *user = self->is_for_standby ? "standby" : "backup";
     self->is_busy = false;
     if (self->is_lost)
@@ -26,19 +26,19 @@ static struct rt_bytes step_path(const struct backup_pin *self) {
     return rt_bytes_of(self->step == PIN ? self->path : OFFLOAD_PIN_PATH);
 }
 
-static void create(struct backup_pin *self);
+static void record_create(struct backup_pin *self);
 
 static void on_former_deleted(struct meta_record_op *op, rt_err err) {
-    if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return end(pin_of(op), err);
-    create(pin_of(op));
+    if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return pin_op_end(pin_of(op), err);
+    record_create(pin_of(op));
 }
 
 // A pin with the id of this broker is from a process that was killed.
 static void on_other_read(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     json_t *other = NULL;
-    if (err == RT_ENOTFOUND) return create(self);
-    if (err || self->is_lost) return end(self, err);
+    if (err == RT_ENOTFOUND) return record_create(self);
+    if (err || self->is_lost) return pin_op_end(self, err);
     if (rt_json_parse(op->data, &other, NULL)) other = NULL;
     const char *broker = json_string_value(json_object_get(other, "broker"));
     bool is_former = self->step == OBJECTS || op->made_ms < self->alone_since_ms ||
@@ -48,7 +48,7 @@ static void on_other_read(struct meta_record_op *op, rt_err err) {
                                       : "another backup is running",
                  broker ? broker : "?");
     json_decref(other);
-    if (!is_former) return end(self, RT_EBUSY);
+    if (!is_former) return pin_op_end(self, RT_EBUSY);
     meta_record_delete_read(self->records, op, step_path(self), on_former_deleted);
 }
 
@@ -59,17 +59,17 @@ static void on_created(struct meta_record_op *op, rt_err err) {
                                 on_other_read);
     if (self->is_for_standby) {
         self->version = op->version;
-        return end(self, err);
+        return pin_op_end(self, err);
     }
     if (err || self->step++ == OBJECTS) {
         self->pins_objects = !err;
-        return end(self, err);
+        return pin_op_end(self, err);
     }
-    create(self);
+    record_create(self);
 }
 
-static void create(struct backup_pin *self) {
-    if (self->is_lost) return end(self, RT_ECANCELED);
+static void record_create(struct backup_pin *self) {
+    if (self->is_lost) return pin_op_end(self, RT_ECANCELED);
     meta_record_create_ephemeral(self->records, &self->op, step_path(self),
                                  rt_buf_bytes(&self->text), on_created);
 }
@@ -92,7 +92,7 @@ void backup_pin_open(struct backup_pin *self, const struct meta_client_options *
     self->records = meta_records_open(self->loop, self->client);
     self->is_busy = self->needs_objects = true;
     rt_json_print(progress, &self->text);
-    create(self);
+    record_create(self);
 }
 
 // WHILE IT LASTS
@@ -100,7 +100,7 @@ void backup_pin_open(struct backup_pin *self, const struct meta_client_options *
 static void on_confirmed(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     self->is_lost |= err == RT_ENOTFOUND || (!err && !op->is_own);
-    end(self, err);
+    pin_op_end(self, err);
 }
 
 void backup_pin_confirm(struct backup_pin *self) {
@@ -115,7 +115,7 @@ static void on_renewed(struct meta_record_op *op, rt_err err) {
     struct backup_pin *self = pin_of(op);
     self->is_lost |= err == RT_ENOTFOUND || err == RT_EAGAIN;
     if (!err) self->version = op->version;
-    end(self, err);
+    pin_op_end(self, err);
 }
 
 void backup_pin_renew(struct backup_pin *self) {
@@ -126,7 +126,7 @@ void backup_pin_renew(struct backup_pin *self) {
     if (self->is_lost) meta_record_cancel(&self->op);
 }
 
-static void on_side_done(struct meta_record_op *op, rt_err err) {
+static void on_report_done(struct meta_record_op *op, rt_err err) {
     (void)err;  // the progress is stored again, and the objects' pin ends with the session
     rt_container_of(op, struct backup_pin, side)->is_side_busy = false;
 }
@@ -137,12 +137,12 @@ void backup_pin_report(struct backup_pin *self, const json_t *progress) {
     if (self->pins_objects && !self->needs_objects) {
         self->pins_objects = false;
         return meta_record_delete(self->records, &self->side, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH),
-                                  -1, on_side_done);
+                                  -1, on_report_done);
     }
     rt_buf_clear(&self->text);
     rt_json_print(progress, &self->text);
     meta_record_write(self->records, &self->side, rt_bytes_of(self->path),
-                      rt_buf_bytes(&self->text), -1, on_side_done);
+                      rt_buf_bytes(&self->text), -1, on_report_done);
 }
 
 void backup_pin_release_objects(struct backup_pin *self) {

@@ -70,7 +70,8 @@ static bool is_shadow(const struct proto_ml_info *info) {
 // Records the ledgers that a topic's rows name. A ledger is created before a record names it, and
 // deleted after the record has dropped it. Only a shadow topic names ledgers that its source has
 // deleted.
-static void rows_note(struct planning *self, const char *name, const struct proto_ml_info *rows) {
+static void rows_collect(struct planning *self, const char *name,
+                         const struct proto_ml_info *rows) {
     struct rt_arena *arena = &self->plan->arena;
     const char *topic = NULL;
     for (size_t i = 0; i < rows->ledger_count; i++) {
@@ -91,7 +92,7 @@ static void rows_note(struct planning *self, const char *name, const struct prot
     }
 }
 
-static void loss_note(struct backup_plan *plan, const char *kind, const char *path, bool exists) {
+static void loss_record(struct backup_plan *plan, const char *kind, const char *path, bool exists) {
     if (!plan->lost_lists++)
         rt_why_write(&plan->loss, "the %s %s is %s", kind, path, exists ? "damaged" : "missing");
 }
@@ -99,7 +100,7 @@ static void loss_note(struct backup_plan *plan, const char *kind, const char *pa
 // Records the ledgers of a page. A page that the cut lacks is lost: pages are created before the
 // record names them and deleted afterwards, and a cut fails unless the server has answered every
 // read.
-static void page_note(struct planning *self, const char *name, const struct broker_page *page) {
+static void page_scan(struct planning *self, const char *name, const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
     rt_arena_clear(&self->page_scratch);
@@ -108,26 +109,27 @@ static void page_note(struct planning *self, const char *name, const struct brok
     rt_buf_fini(&path);
     const struct backup_node *node = backup_tree_find(&self->plan->cut->tree, text);
     if (!node || broker_page_decode(rt_buf_bytes(&node->data), page, &self->page_scratch, &rows))
-        return loss_note(self->plan, "page", text, node != NULL);
-    rows_note(self, name, &rows);
+        return loss_record(self->plan, "page", text, node != NULL);
+    rows_collect(self, name, &rows);
 }
 
 // A record that cannot be decoded is still in the snapshot, and so are its ledgers on the bookies.
-static void log_note(struct planning *self, const struct backup_node *node, const char *name) {
+static void log_record_scan(struct planning *self, const struct backup_node *node,
+                            const char *name) {
     struct broker_log_record record;
     rt_arena_clear(&self->scratch);
     if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) {
         if (broker_record_is_topic(rt_bytes_of(node->path)))
-            loss_note(self->plan, "record", node->path, true);
+            loss_record(self->plan, "record", node->path, true);
         return;
     }
     self->owner = is_shadow(&record.info) ? NULL : node->path;
-    rows_note(self, name, &record.info);
+    rows_collect(self, name, &record.info);
     for (size_t i = 0; i < record.directory.count; i++)
-        page_note(self, name, &record.directory.pages[i]);
+        page_scan(self, name, &record.directory.pages[i]);
 }
 
-static void need_note(struct rt_buf *mentions, int64_t id, const struct backup_node *node) {
+static void needed_ledger_add(struct rt_buf *mentions, int64_t id, const struct backup_node *node) {
     const struct mention mention = {.id = id, .needed_by = node->path};
     if (id >= 0) rt_buf_append(mentions, RT_BYTES(&mention, sizeof(mention)));
 }
@@ -136,7 +138,7 @@ static struct rt_bytes parent_of(const char *path) {
     return RT_BYTES(path, (size_t)(strrchr(path, '/') - path));
 }
 
-static void cursor_note(struct planning *self, const struct backup_node *node) {
+static void cursor_scan(struct planning *self, const struct backup_node *node) {
     struct rt_bytes plain;
     struct proto_ml_cursor cursor = {0};
     enum proto_ml_compression compression;
@@ -144,11 +146,11 @@ static void cursor_note(struct planning *self, const struct backup_node *node) {
     if (broker_record_decompress(rt_buf_bytes(&node->data), &self->scratch, &plain, &compression) ||
         proto_pb_decode(&proto_ml_cursor_message, plain, &self->scratch, &cursor))
         return;
-    need_note(&self->mentions, cursor.cursor_ledger, node);
+    needed_ledger_add(&self->mentions, cursor.cursor_ledger, node);
     if (strcmp(strrchr(node->path, '/'), "/" BROKER_COMPACTION_CURSOR) != 0) return;
     for (size_t i = 0; i < cursor.property_count; i++) {
         if (rt_bytes_equal(cursor.properties[i].name, RT_BYTES_LITERAL(BROKER_COMPACTION_NUMBER)))
-            need_note(&self->mentions, cursor.properties[i].value, node);
+            needed_ledger_add(&self->mentions, cursor.properties[i].value, node);
     }
 }
 
@@ -164,7 +166,7 @@ static bool has_topic(struct planning *self, const char *root, const char *id) {
 
 // Records the ledgers of a topic's schemas. Skips a deleted topic, whose schema ledgers are deleted
 // before their locator.
-static void schemas_note(struct planning *self, const struct backup_node *node) {
+static void schemas_scan(struct planning *self, const struct backup_node *node) {
     const char *id = node->path + strlen(SCHEMAS);
     struct proto_schema_locator locator = {0};
     rt_arena_clear(&self->scratch);
@@ -173,22 +175,22 @@ static void schemas_note(struct planning *self, const struct backup_node *node) 
                         &locator))
         return;
     for (size_t i = 0; i < locator.version_count; i++)
-        need_note(&self->mentions, locator.versions[i].position.ledger, node);
+        needed_ledger_add(&self->mentions, locator.versions[i].position.ledger, node);
 }
 
-static void record_note(struct planning *self, const struct backup_node *node) {
+static void record_scan(struct planning *self, const struct backup_node *node) {
     const struct rt_bytes path = rt_bytes_of(node->path);
     if (broker_record_is_topic(parent_of(node->path)))
-        cursor_note(self, node);
+        cursor_scan(self, node);
     else if (is_topic(node->path))
-        log_note(self, node, node->path + strlen(TOPICS));
+        log_record_scan(self, node, node->path + strlen(TOPICS));
     else if (rt_bytes_starts_with(path, RT_BYTES_LITERAL(SIDE_LOGS)))
-        log_note(self, node, node->path);
+        log_record_scan(self, node, node->path);
     else if (rt_bytes_starts_with(path, RT_BYTES_LITERAL(SCHEMAS)))
-        schemas_note(self, node);
+        schemas_scan(self, node);
 }
 
-static rt_err nodes_sort_out(struct planning *self) {
+static rt_err nodes_classify(struct planning *self) {
     const struct backup_tree *tree = &self->plan->cut->tree;
     const struct rt_bytes root = rt_bytes_of(tree->ledgers_root);
     for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
@@ -200,7 +202,7 @@ static rt_err nodes_sort_out(struct planning *self) {
             continue;
         if (!meta_path_is_within(path, root)) {
             rt_buf_append(&self->nodes, RT_BYTES(&node, sizeof(const struct backup_node *)));
-            record_note(self, node);
+            record_scan(self, node);
         } else if (proto_ledger_path_parse(below, &mention.id)) {
             rt_buf_append(&self->mentions, RT_BYTES(&mention, sizeof(mention)));
         } else if (rt_bytes_starts_with(below, RT_BYTES_LITERAL("/L0"))) {
@@ -235,7 +237,7 @@ static void open_end_find(struct planning *self, const struct mention *mention,
 }
 
 // Returns whether the backup place still has all pieces of the ledger.
-static bool is_whole(const struct backup_plan *plan, const struct backup_ledger *ledger) {
+static bool has_all_pieces(const struct backup_plan *plan, const struct backup_ledger *ledger) {
     for (size_t i = 0; i < ledger->piece_count; i++) {
         const struct backup_piece *piece = &ledger->pieces[i];
         size_t at = backup_listing_find(plan->packs, piece->pack);
@@ -248,10 +250,10 @@ static bool is_whole(const struct backup_plan *plan, const struct backup_ledger 
 
 // Reuses the pieces that the previous backup has of this ledger. A ledger without metadata is
 // recognised by its last entry and length.
-static void base_take(const struct backup_plan *plan, const struct backup_job *job) {
+static void base_pieces_reuse(const struct backup_plan *plan, const struct backup_job *job) {
     const struct backup_ledger *old =
         plan->base ? backup_manifest_find(plan->base, job->end.id) : NULL;
-    if (!old || !is_whole(plan, old)) return;
+    if (!old || !has_all_pieces(plan, old)) return;
     int64_t more = job->end.last_entry + 1 - backup_ledger_entries(old);
     bool is_same = old->identity == job->ledger->identity ||
                    (!job->metadata.size && more == 0 && old->length == job->end.length);
@@ -301,7 +303,7 @@ static void ledger_add(struct planning *self, const struct mention *mention) {
         job.end = (struct ledger_cut_end){mention->id, -1, 0};
         job.ledger->is_cut_short = true;
     }
-    if (!job.ledger->is_cut_short) base_take(plan, &job);
+    if (!job.ledger->is_cut_short) base_pieces_reuse(plan, &job);
     rt_buf_append(&self->jobs, RT_BYTES(&job, sizeof(job)));
 }
 
@@ -384,7 +386,7 @@ static int path_compare(const void *a, const void *b) {
                   (*(const struct backup_node *const *)b)->path);
 }
 
-static bool is_open(const struct proto_zk_acls *acl) {
+static bool is_acl_open(const struct proto_zk_acls *acl) {
     return !acl || (acl->count == 1 && acl->items->perms == PROTO_ZK_PERM_ALL &&
                     rt_bytes_equal(acl->items->id.scheme, RT_BYTES_LITERAL("world")));
 }
@@ -400,7 +402,7 @@ static void snapshot_write(struct planning *self) {
                                        .path = rt_bytes_of(nodes[i]->path),
                                        .data = rt_buf_bytes(&nodes[i]->data),
                                        .stat = nodes[i]->stat};
-        if (!is_open(nodes[i]->acl)) record.acl = *nodes[i]->acl;
+        if (!is_acl_open(nodes[i]->acl)) record.acl = *nodes[i]->acl;
         backup_snapshot_add(&plan->snapshot, &record);
     }
     for (size_t i = 0; i < plan->ledger_count; i++) {
@@ -413,7 +415,7 @@ static void snapshot_write(struct planning *self) {
 
 rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why) {
     struct planning self = {.plan = plan, .why = why};
-    rt_err err = nodes_sort_out(&self);
+    rt_err err = nodes_classify(&self);
     if (!err) ledgers_find(&self);
     if (!err && !plan->strays.size) {
         snapshot_write(&self);

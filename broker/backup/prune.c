@@ -36,14 +36,14 @@ bool backup_keeping_has_surplus(struct backup_keeping keeping,
     return has_surplus;
 }
 
-static void error_note(struct backup_prune *self, rt_err err, const struct rt_why *why) {
+static void error_record(struct backup_prune *self, rt_err err, const struct rt_why *why) {
     if (!err || self->err) return;
     self->err = err;
     if (why) self->why = *why;
 }
 
 static void finish(struct backup_prune *self, rt_err err, const struct rt_why *why) {
-    error_note(self, err, why);
+    error_record(self, err, why);
     rt_arena_fini(&self->arena);
     rt_arena_fini(&self->fetch.arena);
     rt_buf_fini(&self->ids);
@@ -93,7 +93,7 @@ static bool is_deleted(const struct backup_prune *self, uint64_t id) {
 
 // DELETING
 
-static void doom(struct backup_prune *self, const struct backup_object *object) {
+static void deletion_queue(struct backup_prune *self, const struct backup_object *object) {
     rt_buf_append(&self->doomed, RT_BYTES(&object, sizeof(const struct backup_object *)));
 }
 
@@ -134,7 +134,7 @@ static void on_deleted(struct object_delete *delete, rt_err err) {
     struct backup_prune *self = rt_container_of(delete, struct backup_prune, delete);
     const struct backup_object *object = doomed_at(self, self->next_doomed++);
     if (err == RT_ECANCELED || err == RT_EUNREACHABLE) return finish(self, err, &delete->why);
-    error_note(self, err, &delete->why);
+    error_record(self, err, &delete->why);
     if (self->deleted == manifests_deleted) {
         self->is_kept[object - self->lists[MANIFESTS].objects] = err != RT_OK;
         self->deleted_backups += !err;
@@ -154,64 +154,65 @@ static void all_deleted(struct backup_prune *self) {
     finish(self, RT_OK, NULL);
 }
 
-static void unnamed_doom(struct backup_prune *self, unsigned which) {
+static void unreferenced_doom(struct backup_prune *self, unsigned which) {
     for (size_t i = 0; i < self->lists[which].count; i++) {
-        if (!self->is_named[which][i]) doom(self, &self->lists[which].objects[i]);
+        if (!self->is_named[which][i]) deletion_queue(self, &self->lists[which].objects[i]);
     }
 }
 
 // Deleting an unfinished upload also deletes the object of its name.
 static void uploads_delete(struct backup_prune *self) {
-    unnamed_doom(self, UPLOADS);
+    unreferenced_doom(self, UPLOADS);
     doomed_delete(self, true, all_deleted);
 }
 
-static void unnamed_delete(struct backup_prune *self) {
+static void unreferenced_delete(struct backup_prune *self) {
     const struct backup_listing *snapshots = &self->lists[SNAPSHOTS];
     const struct backup_listing *checkpoints = &self->lists[CHECKPOINTS];
     for (size_t i = 0; i < snapshots->count; i++) {
-        if (is_deleted(self, snapshots->objects[i].number)) doom(self, &snapshots->objects[i]);
+        if (is_deleted(self, snapshots->objects[i].number))
+            deletion_queue(self, &snapshots->objects[i]);
     }
     for (size_t i = 0; i < checkpoints->count; i++) {
         uint64_t id = checkpoints->objects[i].number;
         bool is_needed = id == self->failed || (self->newest && id == self->newest->id);
-        if (!is_needed || is_kept(self, id)) doom(self, &checkpoints->objects[i]);
+        if (!is_needed || is_kept(self, id)) deletion_queue(self, &checkpoints->objects[i]);
     }
-    unnamed_doom(self, PACKS);
+    unreferenced_doom(self, PACKS);
     doomed_delete(self, false, uploads_delete);
 }
 
 // THE PACKS THAT STAY
 
-static void name(struct backup_prune *self, unsigned which, size_t at) {
+static void reference_mark(struct backup_prune *self, unsigned which, size_t at) {
     if (at == self->lists[which].count || self->is_named[which][at]) return;
     self->is_named[which][at] = true;
     self->unnamed--;
 }
 
-static void names_note(struct backup_prune *self, const struct backup_manifest *manifest) {
+static void references_mark(struct backup_prune *self, const struct backup_manifest *manifest) {
     for (size_t i = 0; i < manifest->ledger_count; i++) {
         for (size_t k = 0; k < manifest->ledgers[i].piece_count; k++) {
             const uint64_t pack = manifest->ledgers[i].pieces[k].pack;
             for (unsigned which = UPLOADS; which <= PACKS; which++)
-                name(self, which, backup_listing_find(&self->lists[which], pack));
+                reference_mark(self, which, backup_listing_find(&self->lists[which], pack));
         }
     }
 }
 
 // Keeps all packs that the backups from `first` to `last` have written.
-static void range_note(struct backup_prune *self, uint64_t first, uint64_t last) {
+static void range_mark_used(struct backup_prune *self, uint64_t first, uint64_t last) {
     for (unsigned which = UPLOADS; which <= PACKS; which++) {
         for (size_t i = 0; i < self->lists[which].count; i++) {
             const uint64_t id = BACKUP_OF_PACK(self->lists[which].objects[i].number);
-            if (first <= id && id <= last) name(self, which, i);
+            if (first <= id && id <= last) reference_mark(self, which, i);
         }
     }
 }
 
-static bool has_unnamed_pack(const struct backup_prune *self, uint64_t id) {
+static bool has_unreferenced_pack(const struct backup_prune *self, uint64_t id) {
     const struct backup_listing *packs = &self->lists[PACKS];
-    for (size_t i = backup_listing_from(packs, BACKUP_PACK(id, 0));
+    for (size_t i = backup_listing_lower_bound(packs, BACKUP_PACK(id, 0));
          i < packs->count && BACKUP_OF_PACK(packs->objects[i].number) == id; i++) {
         if (!self->is_named[PACKS][i]) return true;
     }
@@ -222,12 +223,12 @@ static bool has_unnamed_pack(const struct backup_prune *self, uint64_t id) {
 
 static void manifest_next(struct backup_prune *self);
 
-static void fetched_note(struct rt_work *work) {
+static void fetched_packs_mark(struct rt_work *work) {
     struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
-    names_note(self, &self->fetch.manifest);
+    references_mark(self, &self->fetch.manifest);
 }
 
-static void on_noted(struct rt_work *work) {
+static void on_packs_marked(struct rt_work *work) {
     manifest_next(rt_container_of(work, struct backup_prune, work));
 }
 
@@ -237,24 +238,25 @@ static void on_fetched(struct backup_fetch *fetch, rt_err err) {
     const uint64_t id = self->manifest.number;
     if (err == RT_ECANCELED) return finish(self, err, &fetch->why);
     if (!err)
-        return rt_work_submit(&self->work, rt_loop_current(), fetched_note, on_noted,
+        return rt_work_submit(&self->work, rt_loop_current(), fetched_packs_mark, on_packs_marked,
                               "backup.prune");
     if (err == RT_ENOTFOUND && !is_held(self, id) && !is_kept(self, id)) {
         const size_t at = backup_listing_find(snapshots, id);
-        if (at < snapshots->count) doom(self, &snapshots->objects[at]);
+        if (at < snapshots->count) deletion_queue(self, &snapshots->objects[at]);
         return manifest_next(self);
     }
     if (err == RT_ENOTFOUND && is_held(self, id))
         rt_why_write(&fetch->why, "a restored cluster still reads the deleted backup %s",
                      self->manifest.key);
-    error_note(self, err, &fetch->why);
-    range_note(self, 0, id);
-    unnamed_delete(self);
+    error_record(self, err, &fetch->why);
+    range_mark_used(self, 0, id);
+    unreferenced_delete(self);
 }
 
 static bool needs_manifest(const struct backup_prune *self, uint64_t id) {
     if (!is_listed(self, MANIFESTS, id))
-        return is_listed(self, SNAPSHOTS, id) || is_held(self, id) || has_unnamed_pack(self, id);
+        return is_listed(self, SNAPSHOTS, id) || is_held(self, id) ||
+               has_unreferenced_pack(self, id);
     // A checkpoint, which has no snapshot, lacks packs that the manifest of its id names.
     const bool is_noted = self->newest && self->newest->id == id && self->newest->snapshot_size;
     return self->unnamed && !is_deleted(self, id) && !is_noted;
@@ -275,7 +277,7 @@ static void manifest_next(struct backup_prune *self) {
         self->fetch.done = on_fetched;
         return backup_fetch(self->place, &self->fetch);
     }
-    unnamed_delete(self);
+    unreferenced_delete(self);
 }
 
 static int id_compare(const void *one, const void *other) {
@@ -297,19 +299,19 @@ static void ids_collect(struct backup_prune *self) {
         qsort(self->ids.data, self->ids.size / sizeof(uint64_t), sizeof(uint64_t), id_compare);
 }
 
-static void newest_note(struct rt_work *work) {
+static void newest_packs_mark(struct rt_work *work) {
     struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
     const uint64_t unfinished =
         self->failed ? self->failed
                      : backup_listing_unfinished(&self->lists[PACKS], &self->lists[MANIFESTS]);
-    if (unfinished) range_note(self, unfinished, UINT64_MAX);
-    if (self->newest) names_note(self, self->newest);
+    if (unfinished) range_mark_used(self, unfinished, UINT64_MAX);
+    if (self->newest) references_mark(self, self->newest);
     ids_collect(self);
 }
 
 // THE MANIFESTS THAT GO
 
-static void on_holds_again(struct backup_listing *listing, rt_err err) {
+static void on_holds_relisted(struct backup_listing *listing, rt_err err) {
     struct backup_prune *self = prune_of(listing);
     if (err) return finish(self, err, &listing->list.why);
     for (unsigned which = UPLOADS; which <= PACKS; which++) {
@@ -317,11 +319,12 @@ static void on_holds_again(struct backup_listing *listing, rt_err err) {
         self->is_named[which] = rt_arena_zero(&self->arena, count + 1, sizeof(bool));
         self->unnamed += count;
     }
-    rt_work_submit(&self->work, rt_loop_current(), newest_note, on_noted, "backup.prune");
+    rt_work_submit(&self->work, rt_loop_current(), newest_packs_mark, on_packs_marked,
+                   "backup.prune");
 }
 
 static void manifests_deleted(struct backup_prune *self) {
-    list(self, HOLDS, on_holds_again);
+    list(self, HOLDS, on_holds_relisted);
 }
 
 // Returns whether the roster lacks a stored backup. A place written by release 0.4 has no roster
@@ -333,7 +336,7 @@ static bool roster_lags(const struct backup_prune *self) {
     return manifests->enrolled < newest || manifests->enrolled < backup_listing_last(manifests);
 }
 
-void backup_prune_go_on(struct backup_prune *self, rt_err err) {
+void backup_prune_continue(struct backup_prune *self, rt_err err) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS];
     if (err) return finish(self, err, NULL);
     if (roster_lags(self)) {
@@ -348,7 +351,7 @@ void backup_prune_go_on(struct backup_prune *self, rt_err err) {
         const uint64_t id = manifests->objects[i].number;
         self->is_kept[i] |= id <= self->spared_up_to || id == self->fallback ||
                             id == self->last_whole || is_held(self, id);
-        if (!self->is_kept[i]) doom(self, &manifests->objects[i]);
+        if (!self->is_kept[i]) deletion_queue(self, &manifests->objects[i]);
     }
     doomed_delete(self, false, manifests_deleted);
 }

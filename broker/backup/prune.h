@@ -40,7 +40,7 @@ struct backup_prune {
     uint64_t failed;
     uint64_t now_ms;
     // Asks the caller whether the pruning may still delete. The caller replies with
-    // backup_prune_go_on.
+    // backup_prune_continue.
     void (*confirm)(struct backup_prune *prune);
     // The first error is reported, even if the pruning went on after it.
     void (*done)(struct backup_prune *prune, rt_err err);
@@ -66,6 +66,6 @@ struct backup_prune {
 };
 
 void backup_prune_start(struct backup_prune *self);
-void backup_prune_go_on(struct backup_prune *self, rt_err err);  // an error ends the pruning
+void backup_prune_continue(struct backup_prune *self, rt_err err);  // an error ends the pruning
 
 #endif

@@ -2,21 +2,21 @@
 
 #include "broker/storage/offload/storage.h"
 
-static void opened_run(struct rt_task *task) {
+static void opened_notify(struct rt_task *task) {
     struct backup_reader *self = rt_container_of(task, struct backup_reader, task);
     self->opened(self, self->err);
 }
 
 static void opened_later(struct backup_reader *self, rt_err err) {
     self->err = err;
-    rt_task_init(&self->task, opened_run, "backup.ledger_opened");
+    rt_task_init(&self->task, opened_notify, "backup.ledger_opened");
     rt_defer(self->context->loop, &self->task);
 }
 
 // IN OBJECT STORAGE. The policies of the namespace and of the topic may have the credentials. If
 // they cannot be read, as after a deletion, those of the broker are tried.
 
-static void on_tiered(struct managed_source_open *open, rt_err err) {
+static void on_tiered_opened(struct managed_source_open *open, rt_err err) {
     struct backup_reader *self = rt_container_of(open, struct backup_reader, open);
     self->opening = NULL;
     self->source = open->source;
@@ -38,7 +38,7 @@ static void on_policies(struct topic_policies_ask *ask, rt_err err) {
         .ledger = job->offloaded,
         .name = job->topic,
         .offload = offload_settings_of(self->context->offload, &layers),
-        .done = on_tiered};
+        .done = on_tiered_opened};
     json_decref(space);
     json_decref(topic);
     if (self->is_canceled) return self->opened(self, RT_ECANCELED);
@@ -47,7 +47,7 @@ static void on_policies(struct topic_policies_ask *ask, rt_err err) {
     self->opening->open(&self->open);
 }
 
-static void on_space(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct backup_reader *self = rt_container_of(op, struct backup_reader, space);
     self->is_reading_space = false;
     if (err) op->data = (struct rt_bytes){0};
@@ -56,7 +56,7 @@ static void on_space(struct meta_record_op *op, rt_err err) {
     topic_policies_get(self->policies, self->context->loop, &self->name, &self->ask);
 }
 
-static rt_err name_make(struct backup_reader *self) {
+static rt_err job_name_parse(struct backup_reader *self) {
     struct rt_buf full = {0};
     rt_err err = broker_name_of_managed(rt_bytes_of(self->job->topic), &full);
     if (!err)
@@ -67,20 +67,20 @@ static rt_err name_make(struct backup_reader *self) {
 
 static void tiered_open(struct backup_reader *self) {
     self->is_tiered = true;
-    rt_err err = name_make(self);
+    rt_err err = job_name_parse(self);
     if (err) return opened_later(self, err);
     struct rt_bytes space = broker_name_namespace(&self->name);
     const char *path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
     self->is_reading_space = true;
     meta_record_read(self->context->records, &self->space, rt_bytes_of(path), &self->arena, NULL,
-                     on_space);
+                     on_namespace_read);
 }
 
 // ON THE BOOKIES
 
 // A ledger that has been deleted meanwhile keeps the entries that earlier backups have.
-static void on_following(struct ledger_open *open, rt_err err) {
+static void on_ledger_opened(struct ledger_open *open, rt_err err) {
     struct backup_reader *self = rt_container_of(open, struct backup_reader, following);
     if (!err) {
         self->source = managed_bookies_source(open->ledger);
@@ -100,7 +100,7 @@ void backup_reader_open(struct backup_reader *self, struct backup_job *job) {
     rt_err err = proto_ledger_metadata_decode(job->metadata, &self->arena, &metadata, &why);
     if (!err && job->lacks_end)
         return ledger_open(ledgers, &self->following, job->end.id, metadata.password, LEDGER_FOLLOW,
-                           on_following);
+                           on_ledger_opened);
     if (!err) err = ledger_open_known(ledgers, &job->end, &metadata, job->version, &ledger, &why);
     if (!err) self->source = managed_bookies_source(ledger);
     opened_later(self, err);

@@ -45,7 +45,7 @@ static bool is_same(const char *a, const char *b) {
     return strcmp(a, b) == 0;
 }
 
-static const char *text_take(struct rt_buf *text, struct rt_arena *arena) {
+static const char *text_move_to_arena(struct rt_buf *text, struct rt_arena *arena) {
     const char *kept = rt_arena_text(arena, rt_buf_bytes(text));
     rt_buf_fini(text);
     return kept;
@@ -56,20 +56,20 @@ static const char *text_take(struct rt_buf *text, struct rt_arena *arena) {
 const char *backup_topic_path(const struct broker_name *name, struct rt_arena *arena) {
     struct rt_buf managed = {0};
     broker_name_managed(name, &managed);
-    return broker_record_path(rt_bytes_of(text_take(&managed, arena)), arena);
+    return broker_record_path(rt_bytes_of(text_move_to_arena(&managed, arena)), arena);
 }
 
 const char *backup_partitioned_path(const struct broker_name *name, struct rt_arena *arena) {
     struct rt_buf path = {0};
     broker_partitions_path(name, &path);
-    return text_take(&path, arena);
+    return text_move_to_arena(&path, arena);
 }
 
 const char *backup_schema_path(const struct broker_name *name, struct rt_arena *arena) {
     struct rt_buf path = {0};
     rt_buf_print(&path, BACKUP_SCHEMAS_ROOT);
     broker_schema_id(name, &path);
-    return text_take(&path, arena);
+    return text_move_to_arena(&path, arena);
 }
 
 const char *backup_property(const struct proto_ml_info *info, const char *key,
@@ -127,7 +127,7 @@ static const char *positions_rewrite(const struct backup_renumbering *ids, const
         }
         text = end;
     }
-    return text_take(&out, arena);
+    return text_move_to_arena(&out, arena);
 }
 
 // Rewrites a list of floors. A floor applies from its ledger on, so it moves to the next ledger
@@ -142,7 +142,7 @@ static const char *floors_rewrite(const struct backup_renumbering *ids, const ch
         const int64_t first = at ? ids->ledgers[at - 1].id + 1 : 0;
         rt_buf_print(&out, "%" PRId64 "%.*s;", first, (int)(end - rest), rest);
     }
-    return text_take(&out, arena);
+    return text_move_to_arena(&out, arena);
 }
 
 // THE TOPIC
@@ -172,8 +172,8 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
 // Returns where the replay of transactions begins: at the same place as before. The replay finds
 // the open transactions and ends them, since no coordinator knows their ids once these count as
 // foreign.
-static const char *replay_start(const struct backup_renumbering *ids,
-                                const struct proto_ml_info *info, struct rt_arena *arena) {
+static const char *replay_start_of(const struct backup_renumbering *ids,
+                                   const struct proto_ml_info *info, struct rt_arena *arena) {
     const struct backup_renumbered *last = &ids->ledgers[ids->count - 1];
     const char *start = backup_property(info, BROKER_TXN_START_KEY, arena);
     if (!*start) return rt_arena_print(arena, "%" PRId64 ":%" PRId64, last->id, last->entries - 1);
@@ -207,7 +207,7 @@ void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml
             kept[count++] = property_of(key, value_rewrite(ids, key, value, arena));
     }
     if (is_of_queue) kept[count++] = property_of(QUEUE_FORMER, "restored");
-    kept[count++] = property_of(BROKER_TXN_START_KEY, replay_start(ids, info, arena));
+    kept[count++] = property_of(BROKER_TXN_START_KEY, replay_start_of(ids, info, arena));
     kept[count++] = property_of(BROKER_TXN_RESTORED_KEY,
                                 rt_arena_print(arena, "%" PRId64, rows[ids->count - 1].ledger));
     kept[count++] = property_of(BROKER_RESTORED_MARK, mark);

@@ -113,7 +113,7 @@ static void finish(struct backup_run *self) {
 }
 
 // Called first after each step. Returns true if the run has ended.
-static bool has_failed(struct backup_run *self, rt_err err, const struct rt_why *why) {
+static bool finish_if_failed(struct backup_run *self, rt_err err, const struct rt_why *why) {
     self->waiting = AT_OTHER;
     if (err && !self->err) {
         self->err = err;
@@ -127,7 +127,7 @@ static bool has_failed(struct backup_run *self, rt_err err, const struct rt_why 
 static void stop(struct backup_run *self, rt_err err, const char *reason) {
     if (self->err || !rt_timer_is_armed(&self->tick)) return;
     self->err = rt_why_set(&self->why, err, "%s", reason);
-    object_store_give_up(self->place.store);
+    object_store_cancel_all(self->place.store);
     switch (self->waiting) {
     case AT_OTHER: break;
     case AT_PIN: backup_pin_cancel(&self->pin); break;
@@ -153,7 +153,7 @@ static void pin_lost(struct backup_pin *pin) {
 static void tick_fire(struct rt_timer *timer) {
     struct backup_run *self = rt_container_of(timer, struct backup_run, tick);
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
-    if (self->err) return object_store_give_up(self->place.store);
+    if (self->err) return object_store_cancel_all(self->place.store);
     json_t *progress = backup_run_describe(self);
     backup_pin_report(&self->pin, progress);
     json_decref(progress);
@@ -172,8 +172,8 @@ static void pin_confirm(struct backup_run *self, void (*confirmed)(struct backup
     if (self->err) backup_pin_cancel(&self->pin);
 }
 
-static void custody_ask(struct backup_run *self, bool deletes,
-                        void (*done)(struct offload_custody_ask *, rt_err)) {
+static void custody_check(struct backup_run *self, bool deletes,
+                          void (*done)(struct offload_custody_ask *, rt_err)) {
     self->custody = (struct offload_custody_ask){.storage = self->host->storage->offload,
                                                  .store = self->place.store,
                                                  .prefix = self->place.prefix,
@@ -190,7 +190,7 @@ static void full_report(struct backup_run *self) {
     struct rt_why why;
     rt_why_write(&why, "%s; %zu old backups were deleted to make room%s%s", self->full.text,
                  self->deleted_backups, self->unpruned.text[0] ? "; " : "", self->unpruned.text);
-    has_failed(self, RT_ENOSPACE, &why);
+    finish_if_failed(self, RT_ENOSPACE, &why);
 }
 
 static void on_pruned(struct backup_prune *prune, rt_err err) {
@@ -207,18 +207,18 @@ static void on_pruned(struct backup_prune *prune, rt_err err) {
 
 static void on_prune_pinned(struct backup_run *self, rt_err err) {
     if (err) self->prune.why = self->pin.why;
-    backup_prune_go_on(&self->prune, err);
+    backup_prune_continue(&self->prune, err);
 }
 
 static void on_prune_custody(struct offload_custody_ask *ask, rt_err err) {
     struct backup_run *self = rt_container_of(ask, struct backup_run, custody);
     if (!err) return pin_confirm(self, on_prune_pinned);
     self->prune.why = ask->why;
-    backup_prune_go_on(&self->prune, err);
+    backup_prune_continue(&self->prune, err);
 }
 
 static void prune_confirm(struct backup_prune *prune) {
-    custody_ask(rt_container_of(prune, struct backup_run, prune), true, on_prune_custody);
+    custody_check(rt_container_of(prune, struct backup_run, prune), true, on_prune_custody);
 }
 
 static void prune(struct backup_run *self, const struct backup_manifest *newest,
@@ -246,7 +246,7 @@ static void prune(struct backup_run *self, const struct backup_manifest *newest,
 // it.
 static void on_fallback(struct backup_fallback *fallback, uint64_t id) {
     struct backup_run *self = rt_container_of(fallback, struct backup_run, fallback);
-    if (has_failed(self, RT_OK, NULL)) return;
+    if (finish_if_failed(self, RT_OK, NULL)) return;
     self->planned = (struct backup_manifest){
         .id = self->base.is_checkpoint ? self->base.manifest->id : self->manifest.id,
         .ledgers = self->plan.ledgers,
@@ -256,8 +256,8 @@ static void on_fallback(struct backup_fallback *fallback, uint64_t id) {
 
 // Called first after each write. Returns true if the run has ended, or will end after pruning a
 // full place.
-static bool write_has_failed(struct backup_run *self, rt_err err, const struct rt_why *why) {
-    if (err != RT_ENOSPACE || self->err) return has_failed(self, err, why);
+static bool write_failure_handle(struct backup_run *self, rt_err err, const struct rt_why *why) {
+    if (err != RT_ENOSPACE || self->err) return finish_if_failed(self, err, why);
     self->waiting = AT_OTHER;
     self->is_committing = false;
     self->phase = "pruning";
@@ -289,7 +289,7 @@ static void on_withdrawn(struct object_delete *delete, rt_err err) {
     if (err)
         rt_log_error("backup", "a backup may be incomplete, delete its manifest key=%s err=%s: %s",
                      self->save.key, rt_err_name(err), delete->why.text);
-    has_failed(self, RT_ETIMEDOUT, &self->pin.why);
+    finish_if_failed(self, RT_ETIMEDOUT, &self->pin.why);
 }
 
 static void on_still_pinned(struct backup_run *self, rt_err err) {
@@ -298,7 +298,7 @@ static void on_still_pinned(struct backup_run *self, rt_err err) {
             (struct object_delete){.keys = &self->save.key, .key_count = 1, .done = on_withdrawn};
         return object_delete(self->place.store, &self->withdrawal);
     }
-    if (has_failed(self, err, &self->pin.why)) return;
+    if (finish_if_failed(self, err, &self->pin.why)) return;
     self->is_stored = true;
     // An incomplete backup may displace only incomplete ones, so all up to `last_whole` are kept.
     // `last_whole` may miss a backup that was listed late.
@@ -307,11 +307,11 @@ static void on_still_pinned(struct backup_run *self, rt_err err) {
 
 static void on_manifest_saved(struct backup_save *done, rt_err err) {
     struct backup_run *self = rt_container_of(done, struct backup_run, save);
-    if (!write_has_failed(self, err, &done->why)) pin_confirm(self, on_still_pinned);
+    if (!write_failure_handle(self, err, &done->why)) pin_confirm(self, on_still_pinned);
 }
 
 static void on_pinned_for_manifest(struct backup_run *self, rt_err err) {
-    if (has_failed(self, err, &self->pin.why)) return;
+    if (finish_if_failed(self, err, &self->pin.why)) return;
     self->is_committing = true;
     self->manifest_size = self->encoded.size;
     save(self, BACKUP_MANIFESTS, rt_buf_bytes(&self->encoded), on_manifest_saved);
@@ -320,13 +320,13 @@ static void on_pinned_for_manifest(struct backup_run *self, rt_err err) {
 static void on_read_back(struct object_get *get, rt_err err) {
     struct backup_run *self = rt_container_of(get, struct backup_run, read_back);
     rt_slice_drop(&get->data);
-    if (!has_failed(self, err, &get->why)) pin_confirm(self, on_pinned_for_manifest);
+    if (!finish_if_failed(self, err, &get->why)) pin_confirm(self, on_pinned_for_manifest);
 }
 
 // Reads a byte of the snapshot back, because a bucket may archive each new object.
 static void on_snapshot_saved(struct backup_save *done, rt_err err) {
     struct backup_run *self = rt_container_of(done, struct backup_run, save);
-    if (write_has_failed(self, err, &done->why)) return;
+    if (write_failure_handle(self, err, &done->why)) return;
     self->read_back = (struct object_get){.key = done->key, .size = 1, .done = on_read_back};
     object_get(self->place.store, &self->read_back);
 }
@@ -338,11 +338,12 @@ static void manifest_encode(struct rt_work *work) {
 
 static void on_encoded(struct rt_work *work) {
     struct backup_run *self = rt_container_of(work, struct backup_run, work);
-    if (has_failed(self, self->work_err, &(struct rt_why){"the manifest is too large"})) return;
+    if (finish_if_failed(self, self->work_err, &(struct rt_why){"the manifest is too large"}))
+        return;
     save(self, BACKUP_SNAPSHOTS, rt_buf_bytes(&self->plan.snapshot.out), on_snapshot_saved);
 }
 
-static void gaps_note(struct backup_run *self) {
+static void gaps_describe(struct backup_run *self) {
     struct backup_manifest *manifest = &self->manifest;
     const struct rt_why *cause = self->upload.gap.text[0] ? &self->upload.gap : &self->unrecovered;
     if (self->plan.damage.text[0]) cause = &self->plan.damage;
@@ -363,7 +364,7 @@ static void on_uploaded(struct backup_upload *upload, rt_err err) {
     struct backup_run *self = rt_container_of(upload, struct backup_run, upload);
     struct backup_manifest *manifest = &self->manifest;
     const struct backup_plan *plan = &self->plan;
-    if (write_has_failed(self, err, &upload->why)) return;
+    if (write_failure_handle(self, err, &upload->why)) return;
     manifest->cut_ms = self->cut.wall_ms;
     manifest->zxid = (uint64_t)self->cut.zxid;
     manifest->ledgers = plan->ledgers;
@@ -371,7 +372,7 @@ static void on_uploaded(struct backup_upload *upload, rt_err err) {
     manifest->lost_lists = plan->lost_lists;
     manifest->snapshot_size = plan->snapshot.out.size;
     manifest->uploaded_bytes = upload->uploaded_bytes;
-    gaps_note(self);
+    gaps_describe(self);
     rt_work_submit(&self->work, self->loop, manifest_encode, on_encoded, "backup.manifest");
 }
 
@@ -394,7 +395,7 @@ static void upload(struct backup_run *self, int64_t next_ledger) {
 static void on_counter(struct ledger_store_op *op, rt_err err) {
     struct backup_run *self = rt_container_of(op, struct backup_run, counter);
     rt_why_write(&self->work_why, "reading the counter of ledger ids: %s", rt_err_text(err));
-    if (!has_failed(self, err, &self->work_why)) upload(self, op->ledger);
+    if (!finish_if_failed(self, err, &self->work_why)) upload(self, op->ledger);
 }
 
 // Reads the counter of ledger ids, because cursors may name deleted ledgers with far higher ids
@@ -407,7 +408,7 @@ static void counter_read(struct backup_run *self) {
 
 // THE CUT AND THE PLAN
 
-static void cut(struct backup_run *self);
+static void cut_start(struct backup_run *self);
 static void stray_recover(struct backup_run *self);
 
 static void on_recovered(struct ledger_open *open, rt_err err) {
@@ -416,18 +417,18 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         rt_why_write(&self->unrecovered, "recovering a ledger that no broker writes: %s",
                      open->why.text);
-    if (!has_failed(self, RT_OK, NULL)) stray_recover(self);
+    if (!finish_if_failed(self, RT_OK, NULL)) stray_recover(self);
 }
 
 static void stray_recover(struct backup_run *self) {
     const struct backup_stray *strays = (const void *)self->plan.strays.data;
-    if (self->recovered == self->plan.strays.size / sizeof(*strays)) return cut(self);
+    if (self->recovered == self->plan.strays.size / sizeof(*strays)) return cut_start(self);
     const struct backup_stray *stray = &strays[self->recovered++];
     ledger_open(self->host->storage->context.ledgers, &self->recovery, stray->id, stray->password,
                 LEDGER_RECOVER, on_recovered);
 }
 
-static void plan_make(struct rt_work *work) {
+static void plan_build(struct rt_work *work) {
     struct backup_run *self = rt_container_of(work, struct backup_run, work);
     if (!self->work_err) self->work_err = backup_plan_make(&self->plan, &self->work_why);
     backup_cut_fini(&self->cut);
@@ -435,10 +436,10 @@ static void plan_make(struct rt_work *work) {
 
 static void on_planned(struct rt_work *work) {
     struct backup_run *self = rt_container_of(work, struct backup_run, work);
-    if (has_failed(self, self->work_err, &self->work_why)) return;
+    if (finish_if_failed(self, self->work_err, &self->work_why)) return;
     if (!self->plan.strays.size) return counter_read(self);
     rt_why_write(&self->work_why, "each of %d cuts had ledgers that no broker writes", CUTS_MAX);
-    if (has_failed(self, self->cuts == CUTS_MAX ? RT_EAGAIN : RT_OK, &self->work_why)) return;
+    if (finish_if_failed(self, self->cuts == CUTS_MAX ? RT_EAGAIN : RT_OK, &self->work_why)) return;
     self->recovered = 0;
     stray_recover(self);
 }
@@ -460,7 +461,7 @@ static void on_cut_closed(struct rt_task *task) {
                              .id = self->manifest.id,
                              .takes_strays = self->unrecovered.text[0] != '\0'};
     rt_machine_entropy(rt_loop_machine(self->loop), self->plan.salt, sizeof(self->plan.salt));
-    rt_work_submit(&self->work, self->loop, plan_make, on_planned, "backup.plan");
+    rt_work_submit(&self->work, self->loop, plan_build, on_planned, "backup.plan");
 }
 
 static void on_cut(struct backup_cut *done, rt_err err) {
@@ -472,7 +473,7 @@ static void on_cut(struct backup_cut *done, rt_err err) {
     backup_cut_close(done, &self->closing);
 }
 
-static void cut(struct backup_run *self) {
+static void cut_start(struct backup_run *self) {
     self->phase = "cutting";
     self->waiting = AT_CUT;
     self->cuts++;
@@ -493,7 +494,7 @@ static void on_scrubbed(struct backup_scrub *done) {
     struct backup_run *self = rt_container_of(done, struct backup_run, scrub);
     self->manifest.verified_pack = done->verified_pack;
     self->warning = done->warning;
-    if (!has_failed(self, RT_OK, NULL)) cut(self);
+    if (!finish_if_failed(self, RT_OK, NULL)) cut_start(self);
 }
 
 static void scrub(struct backup_run *self) {
@@ -501,7 +502,7 @@ static void scrub(struct backup_run *self) {
         rt_why_write(&self->warning,
                      "the backup before was made with another key, so all entries "
                      "were uploaded again; keep that key for the earlier backups");
-    if (!self->base.is_reusable) return cut(self);
+    if (!self->base.is_reusable) return cut_start(self);
     self->phase = "verifying";
     self->scrub = (struct backup_scrub){.place = &self->place,
                                         .base = self->base.manifest,
@@ -514,7 +515,7 @@ static void scrub(struct backup_run *self) {
 
 static void on_base(struct backup_base *base, rt_err err) {
     struct backup_run *self = rt_container_of(base, struct backup_run, base);
-    if (has_failed(self, err, &base->why)) return;
+    if (finish_if_failed(self, err, &base->why)) return;
     self->manifest.id = base->next_id;  // becomes the time of the cut, unless clocks differ
     // Prunes the packs of failed runs, so that repeated failures do not fill the place. No backup
     // is deleted here.
@@ -525,7 +526,7 @@ static void on_base(struct backup_base *base, rt_err err) {
 
 static void on_custody(struct offload_custody_ask *ask, rt_err err) {
     struct backup_run *self = rt_container_of(ask, struct backup_run, custody);
-    if (has_failed(self, err, &ask->why)) return;
+    if (finish_if_failed(self, err, &ask->why)) return;
     self->base = (struct backup_base){.place = &self->place,
                                       .instance = self->manifest.instance,
                                       .key = &self->options.key,
@@ -540,11 +541,11 @@ static void on_instance(struct meta_record_op *op, rt_err err) {
     if (!err && !backup_instance_is_valid(self->manifest.instance)) err = RT_EINVAL;
     rt_why_write(&self->work_why, "the cluster's id at %s/INSTANCEID: %s",
                  self->manifest.ledgers_root, rt_err_text(err));
-    if (!has_failed(self, err, &self->work_why)) custody_ask(self, false, on_custody);
+    if (!finish_if_failed(self, err, &self->work_why)) custody_check(self, false, on_custody);
 }
 
 static void on_pinned(struct backup_run *self, rt_err err) {
-    if (has_failed(self, err, &self->pin.why)) return;
+    if (finish_if_failed(self, err, &self->pin.why)) return;
     const char *path = rt_arena_print(&self->arena, "%s/INSTANCEID", self->manifest.ledgers_root);
     self->waiting = AT_INSTANCE;
     meta_record_read(self->host->storage->context.records, &self->record, rt_bytes_of(path),

@@ -2,7 +2,7 @@
 
 #define ROUND_MS (30 * 24 * 3600 * 1000ULL)
 
-static void unusable_note(struct backup_scrub *self, uint64_t pack, const char *reason) {
+static void pack_mark_unusable(struct backup_scrub *self, uint64_t pack, const char *reason) {
     const size_t at = backup_listing_find(self->packs, pack);
     if (at < self->packs->count ? self->is_unusable[at] : self->is_checkpoint) return;
     self->is_unusable[at] = true;
@@ -15,13 +15,13 @@ static void unusable_note(struct backup_scrub *self, uint64_t pack, const char *
 
 static void on_damage(struct backup_verify *verify, const char *key, const char *reason) {
     (void)key;
-    unusable_note(rt_container_of(verify, struct backup_scrub, verify), verify->pack, reason);
+    pack_mark_unusable(rt_container_of(verify, struct backup_scrub, verify), verify->pack, reason);
 }
 
 // A pack that cannot be read now counts as unusable, because it is not known to be stored.
 static void on_verified(struct backup_verify *verify, rt_err err) {
     struct backup_scrub *self = rt_container_of(verify, struct backup_scrub, verify);
-    if (verify->is_interrupted) unusable_note(self, verify->pack, rt_err_text(err));
+    if (verify->is_interrupted) pack_mark_unusable(self, verify->pack, rt_err_text(err));
     self->verified_pack = verify->pack;
     if (self->found)
         rt_why_prepend(&self->warning, RT_ECORRUPT,
@@ -37,8 +37,9 @@ void backup_scrub_start(struct backup_scrub *self) {
     self->is_unusable = rt_arena_zero(packs->arena, packs->count + 1, sizeof(bool));
     for (size_t i = 0; i < packs->count; i++) {
         if (packs->objects[i].is_archived)
-            unusable_note(self, packs->objects[i].number,
-                          "it is in an archive; exclude backups from the bucket's archiving rules");
+            pack_mark_unusable(
+                self, packs->objects[i].number,
+                "it is in an archive; exclude backups from the bucket's archiving rules");
     }
     self->verify = (struct backup_verify){.place = self->place,
                                           .manifest = self->base,

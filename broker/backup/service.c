@@ -179,7 +179,7 @@ static void retry_later(struct backup_service *self) {
 }
 
 // Records the result of an attempt. Ignores RT_EBUSY, which means that another backup is running.
-static void attempt_note(struct backup_service *self, rt_err err, const char *why) {
+static void attempt_record(struct backup_service *self, rt_err err, const char *why) {
     if (err == RT_EBUSY) return;
     self->failed_ms = err ? wall_ms(self) : 0;
     rt_why_write(&self->failure, "%s", why);
@@ -198,7 +198,7 @@ static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
                     to, number_of(result, "id"), number_of(result, "uploadedBytes"),
                     number_of(result, "pauseMs"));
     if (warning[0]) rt_log_warn("backup", "%s", warning);
-    if (self->is_at_own_place) attempt_note(self, err, rt_json_text_of(result, "error"));
+    if (self->is_at_own_place) attempt_record(self, err, rt_json_text_of(result, "error"));
     if (self->is_at_own_place && err) retry_later(self);
     if (self->is_at_own_place && !err) self->failures = 0;
     request_answer(self, err, result);
@@ -306,7 +306,7 @@ rt_err backup_service_begin(struct backup_service *self, struct backup_request *
     rt_err err = run_begin(self, request, false);
     if (!err) self->request = request;
     if (err && !request->url && is_set(self->options.config->backup.url))
-        attempt_note(self, err, request->why.text);
+        attempt_record(self, err, request->why.text);
     return err;
 }
 
@@ -349,7 +349,7 @@ static void tick_fire(struct rt_timer *timer) {
     if (self->is_outdated) status_follow(self);
     const rt_err err = is_due(self) ? run_begin(self, &request, true) : RT_OK;
     if (!err) return;
-    attempt_note(self, err, request.why.text);
+    attempt_record(self, err, request.why.text);
     rt_log_warn("backup", "a backup cannot begin: %s", request.why.text);
     retry_later(self);
 }

@@ -34,7 +34,7 @@ static void fail(struct backup_tree *tree, rt_err err) {
 }
 
 // Returns whether the request has found its node.
-static bool is_found(struct reading *reading, const struct meta_client_op *op, rt_err err) {
+static bool reply_check(struct reading *reading, const struct meta_client_op *op, rt_err err) {
     struct backup_tree *tree = reading->tree;
     if (tree->is_over || (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE)) return false;
     if (err)
@@ -66,7 +66,7 @@ static bool is_backup_record(struct rt_bytes path) {
     return meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS));
 }
 
-static void want(struct backup_tree *tree, struct rt_bytes path, bool needs_list) {
+static void read_queue(struct backup_tree *tree, struct rt_bytes path, bool needs_list) {
     bool is_own = is_backup_record(path);
     struct backup_node *node;
     if (!is_needed(tree, path)) return;
@@ -98,7 +98,7 @@ static void node_free_if_gone(struct backup_tree *tree, struct backup_node *node
     rt_free(node);
 }
 
-static void change_note(struct backup_tree *tree, struct backup_node *node) {
+static void change_record(struct backup_tree *tree, struct backup_node *node) {
     if (tree->collects_changes && node->exists && !node->stat.ephemeral_owner &&
         !rt_list_is_linked(&node->change) && !is_backup_record(path_of(node)))
         rt_list_push_back(&tree->changes, &node->change);
@@ -121,8 +121,8 @@ static bool acls_are_equal(const struct proto_zk_acls *a, const struct proto_zk_
     return true;
 }
 
-static const struct proto_zk_acls *acl_keep(struct backup_tree *tree,
-                                            const struct proto_zk_acls *list) {
+static const struct proto_zk_acls *acl_intern(struct backup_tree *tree,
+                                              const struct proto_zk_acls *list) {
     struct rt_arena *arena = &tree->acl_arena;
     for (const struct backup_acl *known = tree->acls; known; known = known->next) {
         if (acls_are_equal(&known->list, list)) return &known->list;
@@ -152,26 +152,26 @@ static void reading_drop(struct reading *reading) {
     if (!tree->reads) tree->changed(tree, RT_OK);
 }
 
-static void page_ask(struct reading *reading, struct rt_bytes after);
+static void page_request(struct reading *reading, struct rt_bytes after);
 
 static void on_page(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct reading *reading = rt_container_of(op, struct reading, data);
     const struct backup_node *node = reading->node;
-    if (!is_found(reading, op, err)) return reading_drop(reading);
+    if (!reply_check(reading, op, err)) return reading_drop(reading);
     const struct proto_zk_strings *names = &reply->body.names;
     struct rt_buf path = {0};
     for (size_t i = 0; i < names->count; i++) {
         rt_buf_clear(&path);
         rt_buf_print(&path, "%s/", node->path_size == 1 ? "" : node->path);
         rt_buf_append(&path, names->items[i]);
-        want(reading->tree, rt_buf_bytes(&path), true);
+        read_queue(reading->tree, rt_buf_bytes(&path), true);
     }
     rt_buf_fini(&path);
-    if (reply->body.has_more && names->count) page_ask(reading, names->items[names->count - 1]);
+    if (reply->body.has_more && names->count) page_request(reading, names->items[names->count - 1]);
     reading_drop(reading);
 }
 
-static void page_ask(struct reading *reading, struct rt_bytes after) {
+static void page_request(struct reading *reading, struct rt_bytes after) {
     reading->pending++;
     meta_client_children_page(reading->tree->client, &reading->data, path_of(reading->node), after,
                               PAGE_BYTES, NULL, on_page);
@@ -181,24 +181,25 @@ static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk
     struct reading *reading = rt_container_of(op, struct reading, data);
     struct backup_node *node = reading->node;
     if (reading->tree->is_over) return reading_drop(reading);
-    change_note(reading->tree, node);
-    node->exists = is_found(reading, op, err);
+    change_record(reading->tree, node);
+    node->exists = reply_check(reading, op, err);
     if (!node->exists) return reading_drop(reading);
     node->stat = reply->body.stat;
-    change_note(reading->tree, node);
+    change_record(reading->tree, node);
     rt_free(node->answer);
     node->answer = NULL;
     // Allocates the exact size, because a buffer's usual growth would far exceed most records.
     node->data.size = node->data.capacity = reply->body.data.size;
     node->data.data = rt_realloc(node->data.data, node->data.size + 1);
     if (node->data.size) memcpy(node->data.data, reply->body.data.data, node->data.size);
-    if (reading->lists && node->stat.children) page_ask(reading, (struct rt_bytes){0});
+    if (reading->lists && node->stat.children) page_request(reading, (struct rt_bytes){0});
     reading_drop(reading);
 }
 
 static void on_acl(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct reading *reading = rt_container_of(op, struct reading, acl);
-    if (is_found(reading, op, err)) reading->node->acl = acl_keep(reading->tree, &reply->body.acl);
+    if (reply_check(reading, op, err))
+        reading->node->acl = acl_intern(reading->tree, &reply->body.acl);
     reading_drop(reading);
 }
 
@@ -230,10 +231,10 @@ static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_e
     struct backup_tree *tree = rt_container_of(watch, struct backup_tree, watch);
     struct rt_bytes parent = event->path;
     if (tree->is_over || event->type == PROTO_ZK_EVENT_NONE || !parent.size) return;
-    want(tree, event->path, false);
+    read_queue(tree, event->path, false);
     while (parent.size > 1 && parent.data[parent.size - 1] != '/') parent.size--;
     parent.size -= parent.size > 1;
-    if (event->type != PROTO_ZK_EVENT_NODE_DATA_CHANGED) want(tree, parent, false);
+    if (event->type != PROTO_ZK_EVENT_NODE_DATA_CHANGED) read_queue(tree, parent, false);
     reads_begin(tree);
 }
 
@@ -245,7 +246,7 @@ static void on_watching(struct meta_client_op *op, rt_err err, const struct prot
         return fail(tree,
                     rt_why_set(&tree->why, err, "watching the metadata: %s",
                                op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
-    want(tree, RT_BYTES_LITERAL("/"), true);
+    read_queue(tree, RT_BYTES_LITERAL("/"), true);
     reads_begin(tree);
 }
 
@@ -272,12 +273,12 @@ void backup_tree_put(struct backup_tree *tree, struct rt_bytes path, struct rt_b
                      const struct proto_zk_stat *stat, const struct proto_zk_acls *acl) {
     struct backup_node *node;
     assert(tree->is_frozen);
-    want(tree, path, false);
+    read_queue(tree, path, false);
     HASH_FIND(hh, tree->nodes, path.data, path.size, node);
     if (!node) return;
     node->exists = true;
     node->stat = *stat;
-    if (acl->count) node->acl = acl_keep(tree, acl);
+    if (acl->count) node->acl = acl_intern(tree, acl);
     rt_buf_clear(&node->data);
     rt_buf_append(&node->data, data);
 }

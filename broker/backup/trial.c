@@ -73,8 +73,8 @@ struct store_trial_state {
 
 // Fails if the option would have no effect: a driver's own key takes precedence over the general
 // one, even if only broker.conf sets it.
-static rt_err effect_check(const json_t *values, const char *name, const char *in_effect,
-                           struct rt_why *why) {
+static rt_err value_in_effect_check(const json_t *values, const char *name, const char *in_effect,
+                                    struct rt_why *why) {
     const char *wanted = rt_json_text_of(values, name);
     if (!*wanted || strcmp(wanted, in_effect) == 0) return RT_OK;
     return rt_why_set(why, RT_EINVAL,
@@ -99,10 +99,13 @@ static rt_err offload_check(struct store_trial_state *self, struct rt_machine *m
         err = rt_why_set(why, RT_EINVAL,
                          "with this driver, only broker.conf can name an endpoint outside "
                          "googleapis.com");
-    if (!err) err = effect_check(values, "managedLedgerOffloadBucket", settings.bucket, why);
-    if (!err) err = effect_check(values, "managedLedgerOffloadRegion", settings.region, why);
     if (!err)
-        err = effect_check(values, "managedLedgerOffloadServiceEndpoint", settings.endpoint, why);
+        err = value_in_effect_check(values, "managedLedgerOffloadBucket", settings.bucket, why);
+    if (!err)
+        err = value_in_effect_check(values, "managedLedgerOffloadRegion", settings.region, why);
+    if (!err)
+        err = value_in_effect_check(values, "managedLedgerOffloadServiceEndpoint",
+                                    settings.endpoint, why);
     if (!err && *settings.key_file)
         err = rt_small_file_read_now(machine, settings.key_file, &text, why);
     rt_buf_fini(&text);
@@ -148,17 +151,17 @@ static void checks_run(struct rt_work *work) {
 
 // THE STEPS at one place
 
-static void place_begin(struct store_trial_state *self);
-static void step_run(struct store_trial_state *self);
+static void store_trial_next(struct store_trial_state *self);
+static void store_request_send(struct store_trial_state *self);
 
 static void on_closed(struct rt_task *task) {
     struct store_trial_state *self = rt_container_of(task, struct store_trial_state, closed);
     self->at++;
-    place_begin(self);
+    store_trial_next(self);
 }
 
-static void error_note(struct store_trial_state *self, enum step step, rt_err err,
-                       const struct rt_why *why) {
+static void error_record(struct store_trial_state *self, enum step step, rt_err err,
+                         const struct rt_why *why) {
     if (!err || self->err) return;
     self->err = rt_why_set(&self->trial->why, err, "%s, %s: %s",
                            self->at == OFFLOAD ? "the offload store" : "the place of backups",
@@ -168,9 +171,9 @@ static void error_note(struct store_trial_state *self, enum step step, rt_err er
 // An object that was written is deleted also if it cannot be read.
 static void step_end(struct store_trial_state *self, rt_err err, const struct rt_why *why) {
     const enum step step = *self->step++;
-    error_note(self, step, err, why);
+    error_record(self, step, err, why);
     const bool goes_on = !self->err || (step == READ && err != RT_ECANCELED);
-    if (goes_on && *self->step != END && !self->is_canceled) return step_run(self);
+    if (goes_on && *self->step != END && !self->is_canceled) return store_request_send(self);
     rt_timer_cancel(&self->limit);
     rt_task_init(&self->closed, on_closed, "backup.trial_store_closed");
     object_store_close(self->places[self->at].store, &self->closed);
@@ -180,7 +183,7 @@ static void on_saved(struct backup_save *save, rt_err err) {
     step_end(rt_container_of(save, struct store_trial_state, save), err, &save->why);
 }
 
-static void on_got(struct object_get *get, rt_err err) {
+static void on_object_read(struct object_get *get, rt_err err) {
     struct store_trial_state *self = rt_container_of(get, struct store_trial_state, get);
     if (*self->step == MARK_SEEK && err == RT_ENOTFOUND) return step_end(self, RT_OK, NULL);
     if (err) return step_end(self, err, &get->why);
@@ -211,7 +214,7 @@ static void on_listed(struct backup_listing *listing, rt_err err) {
     backup_fetch(&self->places[BACKUPS], &self->fetch);
 }
 
-static void step_run(struct store_trial_state *self) {
+static void store_request_send(struct store_trial_state *self) {
     struct store_trial *trial = self->trial;
     const struct backup_place *place = &self->places[self->at];
     const enum step step = *self->step;
@@ -236,7 +239,8 @@ static void step_run(struct store_trial_state *self) {
                                                 .done = on_listed};
         backup_list(place, &self->listing);
     } else {
-        self->get = (struct object_get){.key = *key, .size = CONTENT.size + 1, .done = on_got};
+        self->get =
+            (struct object_get){.key = *key, .size = CONTENT.size + 1, .done = on_object_read};
         object_get(place->store, &self->get);
     }
 }
@@ -245,7 +249,7 @@ static void step_run(struct store_trial_state *self) {
 static void limit_fire(struct rt_timer *timer) {
     struct store_trial_state *self = rt_container_of(timer, struct store_trial_state, limit);
     rt_timer_after(timer, GIVEN_UP_POLL_MS * RT_NS_PER_MS);
-    object_store_give_up(self->places[self->at].store);
+    object_store_cancel_all(self->places[self->at].store);
 }
 
 // THE PLACES
@@ -262,7 +266,7 @@ static void finish(struct store_trial_state *self) {
     trial->done(trial, err);
 }
 
-static void place_begin(struct store_trial_state *self) {
+static void store_trial_next(struct store_trial_state *self) {
     struct store_trial *trial = self->trial;
     struct rt_why why = {{0}};
     while (self->at < PLACES && !self->places[self->at].settings.driver) self->at++;
@@ -270,19 +274,19 @@ static void place_begin(struct store_trial_state *self) {
         return finish(self);
     struct backup_place *place = &self->places[self->at];
     place->settings.wait_timeout_ms = TIMEOUT_MS;
-    error_note(self, END, object_store_open(trial->loop, &place->settings, &place->store, &why),
-               &why);
+    error_record(self, END, object_store_open(trial->loop, &place->settings, &place->store, &why),
+                 &why);
     if (self->err) return finish(self);
     self->witness =
         rt_arena_print(&self->arena, "%sgeminga-trial-%016" PRIx64, place->prefix, trial->witness);
     self->own = rt_arena_print(&self->arena, "%s-%016" PRIx64, self->witness,
                                rt_random_u64(rt_loop_random(trial->loop)));
     self->step = scripts[trial->part];
-    step_run(self);
+    store_request_send(self);
 }
 
 static void on_checked(struct rt_work *work) {
-    place_begin(rt_container_of(work, struct store_trial_state, work));
+    store_trial_next(rt_container_of(work, struct store_trial_state, work));
 }
 
 void store_trial_start(struct store_trial *trial) {

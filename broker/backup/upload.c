@@ -9,7 +9,7 @@ enum { SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };
 // Checkpoints are at least CHECKPOINT_MS apart, and add at most 1/CHECKPOINT_SHARE to the upload.
 enum { CHECKPOINT_MS = 10000, CHECKPOINT_SHARE = 20 };
 
-static void pump(struct backup_upload *self);
+static void upload_advance(struct backup_upload *self);
 
 static uint64_t now_ns(const struct backup_upload *self) {
     return rt_loop_now(self->context->loop);
@@ -96,7 +96,7 @@ static void on_saved(struct backup_save *save, rt_err err) {
     rt_buf_fini(&pack->bytes);
     rt_arena_fini(&pack->key);
     rt_free(pack);
-    pump(self);
+    upload_advance(self);
 }
 
 static void pack_save(struct backup_upload *self) {
@@ -152,10 +152,10 @@ static void on_piece(struct object_get *get, rt_err err) {
     }
     rate_charge(worker->upload, get->data.size);
     rt_slice_drop(&get->data);
-    pump(worker->upload);
+    upload_advance(worker->upload);
 }
 
-static void piece_take(struct backup_worker *worker) {
+static void base_piece_fetch(struct backup_worker *worker) {
     struct backup_upload *self = worker->upload;
     const struct backup_plan *plan = self->plan;
     const struct backup_piece *piece = &worker->job->ledger->pieces[worker->taken];
@@ -224,13 +224,13 @@ static void read_failed(struct backup_worker *worker, rt_err err) {
     if (!worker->has_doubt || self->is_impatient || ++worker->failures == READ_FAILURES_MAX) {
         if (is_of_store) self->unavailable = &worker->job->offloaded->offload.driver;
         job_cut_short(worker, err);
-        return pump(self);
+        return upload_advance(self);
     }
     backup_reader_close(&worker->reader);
     worker->is_open = false;
     worker->due_ns =
         now_ns(self) + rt_retry_ns(self->context->loop, RT_RETRY_SHORT, worker->failures + 1);
-    pump(self);
+    upload_advance(self);
 }
 
 static void on_read(struct ledger_read *read, rt_err err) {
@@ -252,7 +252,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
     rate_charge(self, (size_t)(worker->length - length));
     worker->failures = 0;
     worker->is_busy = false;
-    pump(self);
+    upload_advance(self);
 }
 
 static void entries_read(struct backup_worker *worker) {
@@ -273,7 +273,7 @@ static void on_opened(struct backup_reader *reader, rt_err err) {
     worker->upload->has_read_tiered |= reader->is_tiered;
     worker->is_open = true;
     worker->is_busy = false;
-    pump(worker->upload);
+    upload_advance(worker->upload);
 }
 
 // WORKERS
@@ -297,9 +297,9 @@ static bool needs_unavailable_store(const struct backup_worker *worker) {
            broker_place_is_same(store, &worker->job->offloaded->offload.driver);
 }
 
-static void worker_step(struct backup_worker *worker) {
+static void worker_advance(struct backup_worker *worker) {
     if (!worker->job) return job_begin(worker);
-    if (worker->taken < worker->job->ledger->piece_count) return piece_take(worker);
+    if (worker->taken < worker->job->ledger->piece_count) return base_piece_fetch(worker);
     bool lacks_entries = worker->next <= worker->job->end.last_entry;
     if (!worker->is_open && (lacks_entries || worker->job->lacks_end)) {
         if (needs_unavailable_store(worker)) return job_end(worker, true);
@@ -312,7 +312,7 @@ static void worker_step(struct backup_worker *worker) {
 }
 
 // Returns false while the pack is full and cannot be sent.
-static bool has_room(struct backup_upload *self) {
+static bool capacity_ensure(struct backup_upload *self) {
     if (self->pack.size >= self->pack_bytes && self->saves < SAVES_MAX) pack_save(self);
     return self->pack.size < self->pack_bytes;
 }
@@ -321,10 +321,11 @@ static bool has_room(struct backup_upload *self) {
 // something other than time.
 static uint64_t worker_run(struct backup_worker *worker) {
     struct backup_upload *self = worker->upload;
-    while (!self->err && has_room(self) && !worker->is_busy && (worker->job || has_jobs(self))) {
+    while (!self->err && capacity_ensure(self) && !worker->is_busy &&
+           (worker->job || has_jobs(self))) {
         uint64_t due_ns = worker->due_ns > self->due_ns ? worker->due_ns : self->due_ns;
         if (due_ns > now_ns(self)) return due_ns;
-        worker_step(worker);
+        worker_advance(worker);
     }
     return UINT64_MAX;
 }
@@ -341,7 +342,7 @@ static void finish(struct backup_upload *self) {
     self->done(self, self->err);
 }
 
-static void pump(struct backup_upload *self) {
+static void upload_advance(struct backup_upload *self) {
     uint64_t due_ns = UINT64_MAX;
     bool is_busy = false, has_job = false;
     for (unsigned i = 0; i < BACKUP_WORKERS; i++) {
@@ -358,7 +359,7 @@ static void pump(struct backup_upload *self) {
 }
 
 static void timer_fire(struct rt_timer *timer) {
-    pump(rt_container_of(timer, struct backup_upload, timer));
+    upload_advance(rt_container_of(timer, struct backup_upload, timer));
 }
 
 void backup_upload_start(struct backup_upload *self) {

@@ -28,7 +28,7 @@ static void finish(struct backup_verify *self, rt_err err, const struct rt_why *
     self->done(self, err);
 }
 
-static void damage_note(struct backup_verify *self, const char *key, const char *reason) {
+static void damage_report(struct backup_verify *self, const char *key, const char *reason) {
     self->damaged_objects++;
     if (self->damaged) self->damaged(self, key, reason);
 }
@@ -46,7 +46,8 @@ static const struct located *located_at(const struct backup_verify *self, size_t
     return index < self->pieces.size / sizeof(*all) ? &all[index] : NULL;
 }
 
-static bool is_whole(struct backup_verify *self, const struct located *item, struct rt_bytes data) {
+static bool is_piece_intact(struct backup_verify *self, const struct located *item,
+                            struct rt_bytes data) {
     const struct backup_piece *piece = item->piece;
     const struct backup_ledger *ledger = item->ledger;
     struct backup_piece_reader reader;
@@ -72,12 +73,12 @@ static void on_window(struct object_get *get, rt_err err) {
     if (self->is_interrupted) return finish(self, err, &get->why);
     for (; !reason && self->next < self->window_end; self->next++) {
         item = located_at(self, self->next);
-        if (is_whole(self, item, rt_slice_bytes(get->data))) continue;
+        if (is_piece_intact(self, item, rt_slice_bytes(get->data))) continue;
         reason = rt_arena_print(&self->arena, "ledger %" PRId64 " is damaged from entry %" PRId64,
                                 item->ledger->id, item->piece->first_entry);
     }
     if (!err) rt_slice_drop(&get->data);
-    if (reason) damage_note(self, get->key, reason);
+    if (reason) damage_report(self, get->key, reason);
     while (reason && (item = located_at(self, self->next)) && item->piece->pack == pack)
         self->next++;
     window_read(self);
@@ -165,7 +166,7 @@ static void on_prepared(struct rt_work *work) {
     const struct rt_why why = self->why;
     if (self->snapshot_err && self->snapshot_err != RT_ECORRUPT)
         return finish(self, self->snapshot_err, &why);
-    if (self->snapshot_err) damage_note(self, self->snapshot.key, why.text);
+    if (self->snapshot_err) damage_report(self, self->snapshot.key, why.text);
     self->total_bytes = self->located_bytes;
     window_read(self);
 }
@@ -177,7 +178,7 @@ static void prepare(struct backup_verify *self) {
 static void on_snapshot(struct backup_load *load, rt_err err) {
     struct backup_verify *self = rt_container_of(load, struct backup_verify, snapshot);
     if (err && !reason_of(err)) return finish(self, err, &load->get.why);
-    if (err) damage_note(self, load->key, reason_of(err));
+    if (err) damage_report(self, load->key, reason_of(err));
     prepare(self);
 }
 

@@ -18,9 +18,10 @@ struct broker_load_history_step {
     struct rt_bytes record;  // no data: list the path
 };
 
-static void next(struct broker_load_history *history);
+static void step_next(struct broker_load_history *history);
 
-static void add(struct broker_load_history *history, const char *path, struct rt_bytes record) {
+static void step_add(struct broker_load_history *history, const char *path,
+                     struct rt_bytes record) {
     struct broker_load_history_step *step = rt_arena_zero(&history->arena, 1, sizeof(*step));
     step->path = path;
     step->record = record;
@@ -28,7 +29,7 @@ static void add(struct broker_load_history *history, const char *path, struct rt
     history->steps = step;
 }
 
-static void end(struct broker_load_history *history) {
+static void pass_end(struct broker_load_history *history) {
     rt_arena_fini(&history->arena);
     history->steps = NULL;
     history->is_busy = false;
@@ -42,7 +43,7 @@ static struct broker_load_history *history_of(struct meta_record_op *op) {
 // A single record that cannot be read or written is skipped.
 static void on_done(struct meta_record_op *op, rt_err err) {
     (void)err;
-    next(history_of(op));
+    step_next(history_of(op));
 }
 
 // WRITING
@@ -50,7 +51,7 @@ static void on_done(struct meta_record_op *op, rt_err err) {
 static void on_written(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     const struct broker_load_history_step *step = history->step;
-    if (err != RT_ENOTFOUND || history->closed) return next(history);
+    if (err != RT_ENOTFOUND || history->closed) return step_next(history);
     meta_record_create(history->peers->access->records, op, rt_bytes_of(step->path), step->record,
                        on_done);
 }
@@ -88,20 +89,20 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     bool is_gone = err ? err == RT_ENOTFOUND : is_split(op->data, history->step->path);
     if (is_gone && !history->closed) return step_delete(history);
-    next(history);
+    step_next(history);
 }
 
 // Deletes the record of a bundle or broker that is gone. A bundle without a broker is remembered
 // for an hour, and anew by each leader that reads its record, so only its namespace tells whether
 // it still exists.
-static void sweep(struct broker_load_history *history, const char *path) {
+static void stale_sweep(struct broker_load_history *history, const char *path) {
     const struct broker_load_cluster *cluster = &history->peers->cluster;
     const char *bundle = name_in(path, bundles_root), *broker = name_in(path, brokers_root);
     struct broker_load_bundle *found = NULL;
     if (bundle) HASH_FIND_STR(cluster->bundles, bundle, found);
     if ((bundle && !found) || (broker && !broker_load_member_find(cluster, broker)))
         return step_delete(history);
-    if (!found || found->at) return next(history);
+    if (!found || found->at) return step_next(history);
     path = rt_arena_print(&history->arena, "/admin/local-policies/%s", found->space->name);
     meta_record_read(history->peers->access->records, &history->op, rt_bytes_of(path),
                      &history->arena, NULL, on_policies);
@@ -112,33 +113,33 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     const char *bundle = name_in(history->step->path, bundles_root);
     json_t *record = NULL;
     if (!err && bundle && !rt_json_parse(op->data, &record, NULL))
-        broker_load_averages_take(&history->peers->cluster, bundle, record,
-                                  rt_loop_now(history->loop));
+        broker_load_averages_restore(&history->peers->cluster, bundle, record,
+                                     rt_loop_now(history->loop));
     json_decref(record);
-    next(history);
+    step_next(history);
 }
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     const char *path = history->step->path;
     struct meta_records *records = history->peers->access->records;
-    if (err || history->closed) return next(history);
+    if (err || history->closed) return step_next(history);
     for (size_t i = 0; i < op->name_count; i++)
-        add(history,
-            rt_arena_print(&history->arena, "%s/%.*s", path, (int)op->names[i].size,
-                           (const char *)op->names[i].data),
-            RT_BYTES(NULL, 0));
-    if (op->name_count) return next(history);
-    if (history->sweeps) return sweep(history, path);
+        step_add(history,
+                 rt_arena_print(&history->arena, "%s/%.*s", path, (int)op->names[i].size,
+                                (const char *)op->names[i].data),
+                 RT_BYTES(NULL, 0));
+    if (op->name_count) return step_next(history);
+    if (history->sweeps) return stale_sweep(history, path);
     meta_record_read(records, op, rt_bytes_of(path), &history->arena, NULL, on_read);
 }
 
 // STEPS
 
-static void next(struct broker_load_history *history) {
+static void step_next(struct broker_load_history *history) {
     struct broker_load_history_step *step = history->steps;
     struct meta_records *records = history->peers->access->records;
-    if (!step || history->closed) return end(history);
+    if (!step || history->closed) return pass_end(history);
     history->steps = step->next;
     history->step = step;
     if (step->record.data)
@@ -149,7 +150,7 @@ static void next(struct broker_load_history *history) {
                          on_listed);
 }
 
-static bool begin(struct broker_load_history *history, bool sweeps) {
+static bool pass_begin(struct broker_load_history *history, bool sweeps) {
     if (history->is_busy || history->closed) return false;
     history->is_busy = true;
     history->sweeps = sweeps;
@@ -157,12 +158,12 @@ static bool begin(struct broker_load_history *history, bool sweeps) {
 }
 
 void broker_load_history_read(struct broker_load_history *history) {
-    if (!begin(history, false)) return;
-    add(history, bundles_root, RT_BYTES(NULL, 0));
-    next(history);
+    if (!pass_begin(history, false)) return;
+    step_add(history, bundles_root, RT_BYTES(NULL, 0));
+    step_next(history);
 }
 
-static int busier(const void *a, const void *b) {
+static int traffic_compare(const void *a, const void *b) {
     const struct broker_load_bundle *x = *(const struct broker_load_bundle *const *)a;
     const struct broker_load_bundle *y = *(const struct broker_load_bundle *const *)b;
     double more = broker_load_bytes(&x->recent.traffic),
@@ -180,12 +181,12 @@ static void add_bundles(struct broker_load_history *history) {
     for (; bundle; bundle = bundle->hh.next) {
         if (bundle->at && bundle->usual.samples) all[count++] = bundle;
     }
-    if (count) qsort(all, count, sizeof(struct broker_load_bundle *), busier);
+    if (count) qsort(all, count, sizeof(struct broker_load_bundle *), traffic_compare);
     for (size_t i = 0; i < count && (!most || i < most); i++) {
         struct rt_buf record = {0};
         broker_load_averages_print(all[i], &record);
-        add(history, rt_arena_print(arena, "%s/%s", bundles_root, all[i]->name),
-            rt_arena_copy(arena, rt_buf_bytes(&record)));
+        step_add(history, rt_arena_print(arena, "%s/%s", bundles_root, all[i]->name),
+                 rt_arena_copy(arena, rt_buf_bytes(&record)));
         rt_buf_fini(&record);
     }
 }
@@ -193,18 +194,18 @@ static void add_bundles(struct broker_load_history *history) {
 void broker_load_history_write(struct broker_load_history *history) {
     const struct broker_load_cluster *cluster = &history->peers->cluster;
     const struct broker_load_member *member = cluster->members;
-    if (!begin(history, true)) return;
-    add(history, bundles_root, RT_BYTES(NULL, 0));
-    add(history, brokers_root, RT_BYTES(NULL, 0));
+    if (!pass_begin(history, true)) return;
+    step_add(history, bundles_root, RT_BYTES(NULL, 0));
+    step_add(history, brokers_root, RT_BYTES(NULL, 0));
     for (; member; member = member->hh.next) {
         struct rt_buf record = {0};
         broker_load_averages_sum(cluster, member, &record);
-        add(history, rt_arena_print(&history->arena, "%s/%s", brokers_root, member->id),
-            rt_arena_copy(&history->arena, rt_buf_bytes(&record)));
+        step_add(history, rt_arena_print(&history->arena, "%s/%s", brokers_root, member->id),
+                 rt_arena_copy(&history->arena, rt_buf_bytes(&record)));
         rt_buf_fini(&record);
     }
     add_bundles(history);
-    next(history);
+    step_next(history);
 }
 
 // OPENING AND CLOSING
@@ -215,6 +216,6 @@ void broker_load_history_open(struct broker_load_history *history, struct rt_loo
 
 void broker_load_history_close(struct broker_load_history *history, struct rt_task *closed) {
     history->closed = closed;
-    if (!history->is_busy) return end(history);
+    if (!history->is_busy) return pass_end(history);
     meta_record_cancel(&history->op);
 }

@@ -60,8 +60,8 @@ void broker_host_parse(const struct broker_host_files *files, struct broker_host
     if (group->memory_bytes) sample->memory_mib = (double)group->memory_bytes / MIB;
 }
 
-const char *broker_host_interface(const char *at, struct rt_bytes *name, double *in_bytes,
-                                  double *out_bytes) {
+const char *broker_host_interface_parse(const char *at, struct rt_bytes *name, double *in_bytes,
+                                        double *out_bytes) {
     const char *colon = strchr(at, ':');
     if (!colon) return NULL;
     const char *start = colon;
@@ -114,7 +114,7 @@ static void network_read(struct rt_machine *machine, const char *network, double
     struct rt_bytes name;
     double in_bytes, out_bytes;
     const char *at = network;
-    while ((at = broker_host_interface(at, &name, &in_bytes, &out_bytes))) {
+    while ((at = broker_host_interface_parse(at, &name, &in_bytes, &out_bytes))) {
         if (rt_bytes_equal(name, RT_BYTES_LITERAL("lo"))) continue;
         const char *path = rt_arena_print(arena, "/sys/class/net/%.*s/speed", (int)name.size,
                                           (const char *)name.data);

@@ -27,8 +27,8 @@ struct broker_host_files {
 void broker_host_parse(const struct broker_host_files *files, struct broker_host_sample *sample);
 // Finds the next network interface in /proc/net/dev after `at`, and its counters. Returns NULL at
 // the end.
-const char *broker_host_interface(const char *at, struct rt_bytes *name, double *in_bytes,
-                                  double *out_bytes);
+const char *broker_host_interface_parse(const char *at, struct rt_bytes *name, double *in_bytes,
+                                        double *out_bytes);
 
 // Blocks, so it runs on a worker. `gigabits`: speed of each network interface; 0: ask the system.
 void broker_host_read(struct rt_machine *machine, double gigabits,

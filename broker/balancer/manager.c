@@ -74,7 +74,7 @@ static void move_free(struct move *move) {
     rt_arena_fini(&arena);
 }
 
-static void queue_run(struct broker_load_manager *manager);
+static void queued_moves_send(struct broker_load_manager *manager);
 
 static void manager_free(struct broker_load_manager *manager) {
     while (!rt_list_is_empty(&manager->queue))
@@ -103,13 +103,13 @@ static void on_moved(struct broker_load_request *request, int status) {
         struct broker_load_bundle *bundle = broker_load_bundle_get(cluster, move->bundle);
         rt_log_warn("broker", "a bundle was not moved bundle=%s from=%s to=%s status=%d",
                     move->bundle, move->from, move->to, status);
-        broker_load_not_moved(bundle, broker_load_member_find(cluster, move->from),
-                              broker_load_member_find(cluster, move->to),
-                              rt_loop_now(manager->loop));
+        broker_load_move_failed(bundle, broker_load_member_find(cluster, move->from),
+                                broker_load_member_find(cluster, move->to),
+                                rt_loop_now(manager->loop));
     }
     move_free(move);
     manager->sending--;
-    if (!manager->closed) return queue_run(manager);
+    if (!manager->closed) return queued_moves_send(manager);
     if (!manager->sending) manager_free(manager);
 }
 
@@ -123,7 +123,7 @@ static const char *move_path(struct move *move, const struct broker_peer *from,
                           is_direct ? "?destinationBroker=" : "", is_direct ? move->to : "");
 }
 
-static void queue_run(struct broker_load_manager *manager) {
+static void queued_moves_send(struct broker_load_manager *manager) {
     while (manager->sending < PARALLEL && !rt_list_is_empty(&manager->queue)) {
         struct move *move = rt_container_of(rt_list_pop_front(&manager->queue), struct move, link);
         const struct broker_peer *from = broker_peers_find(peers_of(manager), move->from);
@@ -229,7 +229,7 @@ static bool is_first_of_source(const struct broker_load_plan *plan, size_t index
     return true;
 }
 
-static void round_run(struct broker_load_manager *manager) {
+static void round_plan_and_send(struct broker_load_manager *manager) {
     struct rt_arena arena = {0};
     struct broker_load_cluster *cluster = &peers_of(manager)->cluster;
     broker_load_rounds_begin(&manager->rounds, cluster, manager->options.settings,
@@ -243,7 +243,7 @@ static void round_run(struct broker_load_manager *manager) {
         for (size_t i = 0; i < plan.split_count; i++) split_begin(manager, &plan.splits[i]);
     }
     rt_arena_fini(&arena);
-    queue_run(manager);
+    queued_moves_send(manager);
 }
 
 // Nothing is moved while the metadata service cannot be reached: brokers that lose their sessions
@@ -268,7 +268,7 @@ static void history_tick(struct broker_load_manager *manager, bool leads, uint64
     broker_load_history_write(&manager->history);
 }
 
-static void tick(struct rt_timer *timer) {
+static void balance_fire(struct rt_timer *timer) {
     struct broker_load_manager *manager = rt_container_of(timer, struct broker_load_manager, timer);
     uint64_t now_ns = rt_loop_now(manager->loop);
     struct broker_peers *peers = peers_of(manager);
@@ -277,7 +277,7 @@ static void tick(struct rt_timer *timer) {
     history_tick(manager, leads, now_ns);
     bool is_free = !manager->sending && rt_list_is_empty(&manager->queue);
     if (is_due && is_free && may_act(manager) && broker_owners_know_groups(manager->options.owners))
-        round_run(manager);
+        round_plan_and_send(manager);
     rt_timer_at_tick(timer, TICK_MS * RT_NS_PER_MS);
 }
 
@@ -323,7 +323,7 @@ struct broker_load_manager *broker_load_manager_open(
     manager->history.peers = peers_of(manager);
     manager->history.settings = options->settings;
     broker_load_history_open(&manager->history, loop);
-    rt_timer_init(&manager->timer, loop, tick, "broker.load_manager");
+    rt_timer_init(&manager->timer, loop, balance_fire, "broker.load_manager");
     rt_timer_after(&manager->timer, TICK_MS * RT_NS_PER_MS);
     return manager;
 }

@@ -17,7 +17,7 @@ struct broker_bundle_place {
     struct broker_range range;
 };
 
-static bool place_read(const char *name, struct broker_bundle_place *place) {
+static bool bundle_name_parse(const char *name, struct broker_bundle_place *place) {
     const char *text = strrchr(name, '/');
     if (!text || !broker_range_parse(text + 1, &place->range)) return false;
     place->space = RT_BYTES(name, (size_t)(text - name));
@@ -43,8 +43,8 @@ static struct broker_load_stats *stats_of(const struct broker_bundle_place *plac
     return broker_range_has(&places[low - 1].range, name->full) ? &stats[low - 1] : NULL;
 }
 
-static void spot_add(struct broker_measuring *measuring, const struct broker_load_stats *stats,
-                     const struct broker_name *name, double work) {
+static void hot_spot_add(struct broker_measuring *measuring, const struct broker_load_stats *stats,
+                         const struct broker_name *name, double work) {
     if (work <= 0) return;
     const struct broker_load_spot spot = {.bundle = (uint32_t)(stats - measuring->stats),
                                           .hash = broker_bundle_hash(name->full),
@@ -56,7 +56,7 @@ void broker_measuring_add(struct broker_measuring *measuring, const struct broke
                           double work) {
     const struct broker_load_stats *stats =
         stats_of(measuring->places, measuring->count, measuring->stats, name);
-    if (stats) spot_add(measuring, stats, name, work);
+    if (stats) hot_spot_add(measuring, stats, name, work);
 }
 
 static double work_read(struct broker_traffic *traffic) {
@@ -66,14 +66,14 @@ static double work_read(struct broker_traffic *traffic) {
     return broker_load_meter_read(&sampled->topic.meter, sum + sampled->topic.work);
 }
 
-// Adds a topic's load to its bundle. The leader's topics get no spot_add, because they do not move
-// with their bundle.
+// Adds a topic's load to its bundle. The leader's topics get no hot_spot_add, because they do not
+// move with their bundle.
 static void topic_add(struct broker_measuring *measuring, const struct broker_topic *topic) {
     double work = work_read(topic->in) + work_read(topic->out);
     struct broker_load_stats *stats =
         stats_of(measuring->places, measuring->count, measuring->stats, &topic->name);
     if (!stats) return;
-    if (!broker_name_is_of_leader(&topic->name)) spot_add(measuring, stats, &topic->name, work);
+    if (!broker_name_is_of_leader(&topic->name)) hot_spot_add(measuring, stats, &topic->name, work);
     const struct broker_subscription *item = topic->subscriptions;
     uint64_t now_ns = rt_loop_now(topic->loop);
     stats->topics++;
@@ -99,7 +99,7 @@ static void round_end(struct broker_measuring *measuring) {
                    (ROUND_MS + measuring->topics / TOPICS_PER_MS) * RT_NS_PER_MS);
 }
 
-static void usage_known(struct rt_work *work) {
+static void on_usage_read(struct rt_work *work) {
     struct broker_measuring *measuring = rt_container_of(work, struct broker_measuring, reading);
     struct broker_load_usage usage[BROKER_LOAD_RESOURCES];
     measuring->now_ns = rt_loop_now(measuring->loop);
@@ -120,28 +120,29 @@ static void usage_read(struct rt_work *work) {
     broker_host_read(rt_loop_machine(work->loop), measuring->gigabits, &measuring->now);
 }
 
-static void visit(struct rt_task *task);
+static void shard_measure(struct rt_task *task);
 
-static void visits_over(struct rt_task *task) {
+static void on_shards_visited(struct rt_task *task) {
     struct broker_measuring *measuring = rt_container_of(task, struct broker_measuring, travel);
     measuring->topics = 0;
     for (size_t i = 0; i < measuring->count; i++) measuring->topics += measuring->stats[i].topics;
     broker_load_spots_sum((void *)measuring->spots.data,
                           measuring->spots.size / sizeof(struct broker_load_spot),
                           measuring->stats);
-    rt_work_submit(&measuring->reading, measuring->loop, usage_read, usage_known,
+    rt_work_submit(&measuring->reading, measuring->loop, usage_read, on_usage_read,
                    "broker.host_usage");
 }
 
-static void travel(struct broker_measuring *measuring) {
+static void next_shard_post(struct broker_measuring *measuring) {
     bool is_over = measuring->shard == measuring->shard_count;
-    rt_task_init(&measuring->travel, is_over ? visits_over : visit, "broker.measuring");
+    rt_task_init(&measuring->travel, is_over ? on_shards_visited : shard_measure,
+                 "broker.measuring");
     rt_post(is_over ? measuring->loop : measuring->shards[measuring->shard]->loop,
             &measuring->travel);
 }
 
 // Adds the load of the next topics of a loop to that of their bundles.
-static void visit_step(struct rt_timer *timer) {
+static void topics_measure_fire(struct rt_timer *timer) {
     struct broker_measuring *measuring = rt_container_of(timer, struct broker_measuring, step);
     struct broker_walk *walk = &measuring->walk;
     for (unsigned i = 0; i < TOPICS_AT_ONCE && walk->next; i++, walk->next = walk->next->hh.next) {
@@ -149,17 +150,17 @@ static void visit_step(struct rt_timer *timer) {
     }
     if (walk->next) return rt_timer_after(timer, STEP_MS * RT_NS_PER_MS);
     broker_walk_end(measuring->shards[measuring->shard++], walk);
-    travel(measuring);
+    next_shard_post(measuring);
 }
 
-static void visit(struct rt_task *task) {
+static void shard_measure(struct rt_task *task) {
     struct broker_measuring *measuring = rt_container_of(task, struct broker_measuring, travel);
     struct broker_topics *topics = measuring->shards[measuring->shard];
     measuring->pinned_sum += measuring->visit(measuring, measuring->shard);
     measuring->walk.next = topics->items;
     broker_walk_add(topics, &measuring->walk);
-    rt_timer_init(&measuring->step, topics->loop, visit_step, "broker.measuring");
-    visit_step(&measuring->step);
+    rt_timer_init(&measuring->step, topics->loop, topics_measure_fire, "broker.measuring");
+    topics_measure_fire(&measuring->step);
 }
 
 // By namespace, then by range.
@@ -172,7 +173,7 @@ static int name_compare(const void *a, const void *b) {
 }
 
 // The names are copied, since a bundle may be given up during the round.
-static void fire(struct rt_timer *timer) {
+static void round_fire(struct rt_timer *timer) {
     struct broker_measuring *measuring = rt_container_of(timer, struct broker_measuring, timer);
     struct rt_arena *arena = &measuring->arena;
     measuring->names = broker_owners_held(measuring->owners, arena, &measuring->count);
@@ -184,7 +185,7 @@ static void fire(struct rt_timer *timer) {
     measuring->places = rt_arena_zero(arena, measuring->count + 1, sizeof(*measuring->places));
     for (size_t i = 0; i < measuring->count; i++) {
         struct broker_bundle_place *place = &measuring->places[i];
-        if (!place_read(measuring->names[i], place))
+        if (!bundle_name_parse(measuring->names[i], place))
             place->space = rt_bytes_of(measuring->names[i]);
     }
     uint64_t now_ns = rt_loop_now(measuring->loop);
@@ -194,13 +195,13 @@ static void fire(struct rt_timer *timer) {
     measuring->pinned_sum = 0;
     measuring->shard = 0;
     measuring->is_busy = true;
-    travel(measuring);
+    next_shard_post(measuring);
 }
 
 void broker_measuring_open(struct broker_measuring *measuring, struct rt_loop *loop) {
     measuring->loop = loop;
     measuring->began_ns[0] = measuring->began_ns[1] = rt_loop_now(loop);
-    rt_timer_init(&measuring->timer, loop, fire, "broker.measuring");
+    rt_timer_init(&measuring->timer, loop, round_fire, "broker.measuring");
     rt_timer_after(&measuring->timer, ROUND_MS * RT_NS_PER_MS);
 }
 

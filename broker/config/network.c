@@ -78,7 +78,7 @@ void broker_ports_plan(const struct broker_config *config, bool is_web, const ch
 
 // CHECKS
 
-static rt_err fault(const struct bind *bind, const char *what, struct rt_why *why) {
+static rt_err bind_error(const struct bind *bind, const char *what, struct rt_why *why) {
     return listener_entry_fault("bindAddresses", &bind->entry, what, why);
 }
 
@@ -96,17 +96,18 @@ static rt_err bind_check(const struct broker_config *config, struct bind *bind,
                          struct rt_why *why) {
     const struct broker_listeners listeners = broker_config_listeners(config);
     struct rt_tls tls;
-    if (!bind_parse(bind)) return fault(bind, "is not name:pulsar://host:port", why);
+    if (!bind_parse(bind)) return bind_error(bind, "is not name:pulsar://host:port", why);
     if (!broker_listeners_have(&listeners, bind->entry.name))
-        return fault(bind, "names a listener that is not in advertisedListeners", why);
-    if (repeats_socket(config, bind)) return fault(bind, "has the address of another entry", why);
+        return bind_error(bind, "names a listener that is not in advertisedListeners", why);
+    if (repeats_socket(config, bind))
+        return bind_error(bind, "has the address of another entry", why);
     if (!bind->uses_tls) return RT_OK;
     if (bind->is_web)
         broker_config_web_tls(config, &tls);
     else
         broker_config_tls(config, &tls);
     if (!tls.cert_file || !tls.cert_file[0])
-        return fault(bind, "needs a certificate: set tlsCertificateFilePath", why);
+        return bind_error(bind, "needs a certificate: set tlsCertificateFilePath", why);
     return rt_tls_server_check_now(&tls, "bindAddresses", why);
 }
 

@@ -47,7 +47,7 @@ static const struct store_option {
     {AT(backup.bytes_per_s), BROKER_BACKUP_PACE, PLAIN},
 };
 
-static struct store_option described(const struct rt_option *option) {
+static struct store_option option_info_of(const struct rt_option *option) {
     for (size_t i = 0; option && i < sizeof(store_options) / sizeof(store_options[0]); i++) {
         if (store_options[i].offset == option->offset) return store_options[i];
     }
@@ -55,7 +55,7 @@ static struct store_option described(const struct rt_option *option) {
 }
 
 unsigned broker_store_option_kind(const struct rt_option *option) {
-    return described(option).kind;
+    return option_info_of(option).kind;
 }
 
 // VALUES
@@ -72,8 +72,9 @@ bool broker_store_secret_is_unread(const char *secret) {
     return secret_path(secret) != NULL;
 }
 
-static rt_err form_check(const struct rt_option *option, const char *value, struct rt_why *why) {
-    const enum role role = described(option).role;
+static rt_err value_format_check(const struct rt_option *option, const char *value,
+                                 struct rt_why *why) {
+    const enum role role = option_info_of(option).role;
     if (role == SECRET && *value && !secret_path(value))
         return rt_why_set(why, RT_EINVAL,
                           "a secret is not stored in the metadata; name the file that has it on "
@@ -97,7 +98,7 @@ static void scratch_free(struct broker_config *scratch) {
 rt_err broker_store_value_check(const struct rt_option *option, const char *value,
                                 struct rt_why *why) {
     struct broker_config *scratch = scratch_new();
-    rt_err err = form_check(option, value, why);
+    rt_err err = value_format_check(option, value, why);
     if (!err) err = rt_config_set(option, scratch, value, why);
     scratch_free(scratch);
     return err ? rt_why_prefix(why, RT_EINVAL, "%s", option->name) : RT_OK;
@@ -168,12 +169,12 @@ static void option_copy(const struct rt_option *option, const struct broker_conf
 static rt_err option_set_now(struct rt_machine *machine, const struct broker_config *files,
                              const struct rt_option *option, const char *value,
                              struct broker_config *config, struct rt_why *why) {
-    const enum role role = described(option).role;
+    const enum role role = option_info_of(option).role;
     if (role == SECRET && secret_path(value))
         return secret_set_now(machine, files->secret_folder, option, value, config, why);
     if (role == KEY_FILE && *value)
         return key_file_set(files->secret_folder, option, value, config, why);
-    rt_err err = form_check(option, value, why);
+    rt_err err = value_format_check(option, value, why);
     if (!err) err = rt_config_set(option, config, value, why);
     if (err) option_copy(option, files, config);
     return err;
@@ -212,7 +213,7 @@ rt_err broker_stores_layer_now(struct rt_machine *machine, const struct broker_c
 
 // FORMER STORES
 
-static json_t *formers_of(const json_t *values) {
+static json_t *former_stores_of(const json_t *values) {
     json_t *formers = NULL;
     const struct rt_bytes text = rt_bytes_of(rt_json_text_of(values, BROKER_FORMER_STORES));
     if (!rt_json_parse(text, &formers, NULL) && json_is_array(formers)) return formers;
@@ -223,7 +224,7 @@ static json_t *formers_of(const json_t *values) {
 static bool is_same_place(const json_t *one, const json_t *other) {
     for (size_t i = 0; i < broker_options.count; i++) {
         const struct rt_option *option = &broker_options.options[i];
-        const struct store_option about = described(option);
+        const struct store_option about = option_info_of(option);
         const json_t *a = json_object_get(one, option->name);
         const json_t *b = json_object_get(other, option->name);
         const bool is_address = about.role == PLAIN || about.role == ENDPOINT;
@@ -233,20 +234,20 @@ static bool is_same_place(const json_t *one, const json_t *other) {
     return true;
 }
 
-static bool stays(const json_t *before, const json_t *after, const char *name) {
+static bool is_unchanged(const json_t *before, const json_t *after, const char *name) {
     return strcmp(rt_json_text_of(before, name), rt_json_text_of(after, name)) == 0;
 }
 
 rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why *why) {
     static const char secret[] = "s3ManagedLedgerOffloadCredentialSecret";
     if (is_same_place(before, after)) return RT_OK;
-    if (*rt_json_text_of(before, secret) && stays(before, after, secret) &&
-        !stays(before, after, "s3ManagedLedgerOffloadCredentialId"))
+    if (*rt_json_text_of(before, secret) && is_unchanged(before, after, secret) &&
+        !is_unchanged(before, after, "s3ManagedLedgerOffloadCredentialId"))
         return rt_why_set(why, RT_EINVAL,
                           "the ledgers in the former store need its secret in %s; put the new "
                           "store's secret into another file",
                           rt_json_text_of(before, secret));
-    json_t *formers = formers_of(before);
+    json_t *formers = former_stores_of(before);
     struct rt_buf text = {0};
     for (size_t i = json_array_size(formers); i-- > 0;) {
         if (is_same_place(json_array_get(formers, i), before)) json_array_remove(formers, i);
@@ -264,7 +265,7 @@ rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why
 
 rt_err broker_stores_formers_now(struct rt_machine *machine, const struct broker_config *files,
                                  const json_t *values, json_t **layers, struct rt_why *why) {
-    json_t *formers = formers_of(values);
+    json_t *formers = former_stores_of(values);
     rt_err first = RT_OK;
     *layers = json_array();
     for (size_t i = 0; i < json_array_size(formers); i++) {

@@ -4,24 +4,24 @@
 
 #include "runtime/tls/tls_trust.h"
 
-static const char *given(const char *text) {
+static const char *value_if_set(const char *text) {
     return text && text[0] ? text : NULL;
 }
 
 // THE BROKER'S PORTS
 
 static struct rt_tls stores_files(const struct broker_config_stores *stores) {
-    return (struct rt_tls){.cert_file = given(stores->keys),
-                           .key_password = given(stores->keys_password),
-                           .ca_file = given(stores->trust),
-                           .ca_password = given(stores->trust_password)};
+    return (struct rt_tls){.cert_file = value_if_set(stores->keys),
+                           .key_password = value_if_set(stores->keys_password),
+                           .ca_file = value_if_set(stores->trust),
+                           .ca_password = value_if_set(stores->trust_password)};
 }
 
 static struct rt_tls server_files(const struct broker_config *config) {
     if (config->stores.is_used) return stores_files(&config->stores);
-    return (struct rt_tls){.cert_file = given(config->tls_cert),
-                           .key_file = given(config->tls_key),
-                           .ca_file = given(config->tls_ca)};
+    return (struct rt_tls){.cert_file = value_if_set(config->tls_cert),
+                           .key_file = value_if_set(config->tls_key),
+                           .ca_file = value_if_set(config->tls_ca)};
 }
 
 bool broker_config_has_certificate(const struct broker_config *config) {
@@ -47,9 +47,9 @@ void broker_config_web_tls(const struct broker_config *config, struct rt_tls *tl
 
 static struct rt_tls client_files(const struct broker_config *config) {
     if (config->client_stores.is_used) return stores_files(&config->client_stores);
-    return (struct rt_tls){.cert_file = given(config->client_tls_cert),
-                           .key_file = given(config->client_tls_key),
-                           .ca_file = given(config->client_tls_ca)};
+    return (struct rt_tls){.cert_file = value_if_set(config->client_tls_cert),
+                           .key_file = value_if_set(config->client_tls_key),
+                           .ca_file = value_if_set(config->client_tls_ca)};
 }
 
 struct rt_tls broker_config_client_tls(const struct broker_config *config, bool may_believe) {
@@ -72,13 +72,13 @@ struct rt_tls broker_config_client_tls(const struct broker_config *config, bool 
 const struct rt_tls *broker_config_bookie_tls(const struct broker_config *config,
                                               struct rt_tls *tls) {
     const struct broker_config_bookie_tls *values = &config->bookie_tls;
-    const char *cert = given(values->cert), *key = given(values->key);
+    const char *cert = value_if_set(values->cert), *key = value_if_set(values->key);
     if (!values->is_used) return NULL;
     *tls = (struct rt_tls){.cert_file = cert ? cert : key,
                            .key_file = cert ? key : NULL,
-                           .key_password_file = given(values->key_password_file),
-                           .ca_file = given(values->ca),
-                           .ca_password_file = given(values->ca_password_file),
+                           .key_password_file = value_if_set(values->key_password_file),
+                           .ca_file = value_if_set(values->ca),
+                           .ca_password_file = value_if_set(values->ca_password_file),
                            .verify_peer = true,
                            .any_server_name = !values->verifies_host,
                            .any_name_setting = "bookkeeper_tlsHostnameVerificationEnabled=false",
@@ -93,8 +93,8 @@ rt_err broker_config_metadata_security_now(const struct broker_config *config,
     struct meta_security_source source = {.values = &config->zookeeper};
     const char *key = "metadataStoreConfigPath";
     if (store != BROKER_STORE_CONFIGURATION) source.ledgers_root = broker_config_ledgers(config);
-    if (store != BROKER_STORE_LEDGERS) source.file = given(config->metadata_file);
-    if (store == BROKER_STORE_CONFIGURATION && given(config->configuration_store_file)) {
+    if (store != BROKER_STORE_LEDGERS) source.file = value_if_set(config->metadata_file);
+    if (store == BROKER_STORE_CONFIGURATION && value_if_set(config->configuration_store_file)) {
         source.file = config->configuration_store_file;
         key = "configurationStoreConfigPath";
     }

@@ -4,7 +4,7 @@
 #include "proto/protobuf/item_inline.h"
 #include "proto/pulsar/metadata_fields.h"
 
-static void number_take(const struct proto_pb_item *item, struct broker_entry_facts *facts) {
+static void number_field_apply(const struct proto_pb_item *item, struct broker_entry_facts *facts) {
     switch (item->number) {
     case PROTO_METADATA_SEQUENCE_ID: facts->sequence = item->value; break;
     case PROTO_METADATA_PUBLISH_TIME: facts->publish_ms = facts->producer_ms = item->value; break;
@@ -28,7 +28,7 @@ static void number_take(const struct proto_pb_item *item, struct broker_entry_fa
     }
 }
 
-static void bytes_take(const struct proto_pb_item *item, struct broker_entry_facts *facts) {
+static void bytes_field_apply(const struct proto_pb_item *item, struct broker_entry_facts *facts) {
     switch (item->number) {
     case PROTO_METADATA_PRODUCER_NAME: facts->producer = item->bytes; break;
     case PROTO_METADATA_REPLICATED_FROM: facts->is_replicated = true; break;
@@ -62,8 +62,8 @@ rt_err broker_entry_facts(struct rt_bytes entry, struct broker_entry_facts *fact
     if (err) return err;
     struct rt_reader r = rt_reader_over(facts->parts.metadata);
     while (proto_pb_next_inline(&r, &item)) {
-        if (item.wire == PROTO_PB_VARINT) number_take(&item, facts);
-        if (item.wire == PROTO_PB_LENGTH) bytes_take(&item, facts);
+        if (item.wire == PROTO_PB_VARINT) number_field_apply(&item, facts);
+        if (item.wire == PROTO_PB_LENGTH) bytes_field_apply(&item, facts);
     }
     facts->needs_conversion = facts->is_batch && broker_form_needs_conversion(&facts->parts);
     // Ignores the transaction id of a replicated entry: Apache's brokers before 3.0.6 send the id

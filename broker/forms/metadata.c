@@ -26,20 +26,20 @@ bool form_is_property_of_form(const struct proto_pb_item *field) {
            rt_bytes_equal(property.value, FORM_PROPERTY.value);
 }
 
-static void event_time_note(struct form_message *message, uint64_t event_ms) {
+static void event_time_set(struct form_message *message, uint64_t event_ms) {
     message->timestamp = (int64_t)event_ms;
     message->has_timestamp = message->timestamp > 0;
 }
 
 // These fields have the same numbers in the metadata of an entry and of a message in a batch.
-static void exact_field_note(struct form_message *message, const struct proto_pb_item *item) {
+static void exact_field_apply(struct form_message *message, const struct proto_pb_item *item) {
     if (item->number == BROKER_FORM_HEADERS_FIELD) message->exact_headers = item->bytes;
     if (item->number != BROKER_FORM_TIMESTAMP_FIELD) return;
     message->timestamp = (int64_t)item->value;
     message->has_timestamp = true;
 }
 
-static void entry_field_note(struct form_metadata *self, const struct proto_pb_item *item) {
+static void entry_field_apply(struct form_metadata *self, const struct proto_pb_item *item) {
     struct form_message *message = &self->message;
     bool is_number = item->wire == PROTO_PB_VARINT;
     switch (item->number) {
@@ -67,9 +67,9 @@ static void entry_field_note(struct form_metadata *self, const struct proto_pb_i
     case PROTO_METADATA_PARTITION_KEY_IS_BASE64: message->is_base64 = item->value != 0; break;
     case PROTO_METADATA_PARTITION_KEY_IS_NULL: message->has_null_key = item->value != 0; break;
     case PROTO_METADATA_ORDERING_KEY: message->ordering_key = item->bytes; break;
-    case PROTO_METADATA_EVENT_TIME: event_time_note(message, item->value); break;
+    case PROTO_METADATA_EVENT_TIME: event_time_set(message, item->value); break;
     case PROTO_METADATA_NULL_VALUE: message->has_null_value = item->value != 0; break;
-    default: exact_field_note(message, item); break;
+    default: exact_field_apply(message, item); break;
     }
 }
 
@@ -79,7 +79,7 @@ struct form_metadata form_metadata_read(const struct proto_pulsar_entry *entry) 
         .count = 1};
     struct rt_reader r = rt_reader_over(entry->metadata);
     struct proto_pb_item item;
-    while (proto_pb_next_inline(&r, &item)) entry_field_note(&self, &item);
+    while (proto_pb_next_inline(&r, &item)) entry_field_apply(&self, &item);
     return self;
 }
 
@@ -115,9 +115,9 @@ bool form_message_next(struct rt_reader *payload, struct form_message *message) 
         case PROTO_SINGLE_ORDERING_KEY: message->ordering_key = item.bytes; break;
         case PROTO_SINGLE_PAYLOAD_SIZE: size = item.value; break;
         case PROTO_SINGLE_COMPACTED_OUT: message->is_removed = item.value != 0; break;
-        case PROTO_SINGLE_EVENT_TIME: event_time_note(message, item.value); break;
+        case PROTO_SINGLE_EVENT_TIME: event_time_set(message, item.value); break;
         case PROTO_SINGLE_NULL_VALUE: message->has_null_value = item.value != 0; break;
-        default: exact_field_note(message, &item); break;
+        default: exact_field_apply(message, &item); break;
         }
     }
     message->value = rt_read_bytes(payload, (size_t)size);

@@ -25,7 +25,7 @@ struct header {
     bool is_replaced;
 };
 
-static int compare_places(const void *left, const void *right) {
+static int compare_positions(const void *left, const void *right) {
     const struct header *a = left, *b = right;
     return (a->pair.name.data > b->pair.name.data) - (a->pair.name.data < b->pair.name.data);
 }
@@ -33,7 +33,7 @@ static int compare_places(const void *left, const void *right) {
 static int compare_names(const void *left, const void *right) {
     const struct header *a = left, *b = right;
     int order = rt_bytes_compare(a->pair.name, b->pair.name);
-    return order ? order : compare_places(a, b);
+    return order ? order : compare_positions(a, b);
 }
 
 static void headers_mark_replaced(struct header *headers, size_t count) {
@@ -44,7 +44,7 @@ static void headers_mark_replaced(struct header *headers, size_t count) {
             headers[i].is_replaced |=
                 rt_bytes_equal(headers[i].pair.name, headers[later].pair.name);
     }
-    if (sorts) qsort(headers, count, sizeof(*headers), compare_places);
+    if (sorts) qsort(headers, count, sizeof(*headers), compare_positions);
 }
 
 // Writes a header as a property. Returns whether the header can be reconstructed from what was
@@ -147,7 +147,7 @@ static int32_t messages_write(struct broker_form_scratch *scratch,
 
 // THE BATCH
 
-static void remaining_list(struct rt_bytes plain, struct rt_writer *fields) {
+static void remaining_indexes_write(struct rt_bytes plain, struct rt_writer *fields) {
     struct rt_reader r = rt_reader_over(plain);
     struct form_message message;
     for (uint32_t i = 0; form_message_next(&r, &message); i++) {
@@ -184,7 +184,7 @@ rt_err form_pulsar_batch_make(struct broker_form_scratch *scratch,
     if (rt_reader_failed(&records)) return RT_ECORRUPT;
     *payload = rt_buf_bytes(&scratch->built);
     if (shown <= batch->last_offset_delta && batch->last_offset_delta < LISTED_COUNT_MAX)
-        remaining_list(*payload, &fields);
+        remaining_indexes_write(*payload, &fields);
     form_write_bytes(&fields, PROTO_METADATA_ORDERING_KEY, options->partition);
     form_write_number(&fields, PROTO_METADATA_UNCOMPRESSED_SIZE, payload->size);
     enum rt_codec codec = codec_choose(batch, options, scratch->metadata.size + payload->size);

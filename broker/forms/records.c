@@ -6,8 +6,8 @@
 #include "broker/forms/to_kafka.h"
 
 // Returns false if the entry, which is in Pulsar's form, has no records.
-static bool batch_make(struct broker_form_scratch *scratch, const struct proto_pulsar_entry *entry,
-                       struct proto_kafka_batch *batch) {
+static bool batch_convert(struct broker_form_scratch *scratch,
+                          const struct proto_pulsar_entry *entry, struct proto_kafka_batch *batch) {
     rt_buf_clear(&scratch->built);
     struct rt_bytes rest = broker_form_to_kafka(scratch, entry, 0, &scratch->built);
     struct rt_bytes made = rt_buf_bytes(&scratch->built);
@@ -19,7 +19,7 @@ rt_err broker_records_open(struct broker_records *records, struct broker_form_sc
                            const struct proto_pulsar_entry *entry) {
     const struct form_metadata metadata = form_metadata_read(entry);
     bool is_kafka = form_batch_of(entry, &metadata, &records->batch);
-    if (!is_kafka && !batch_make(scratch, entry, &records->batch))
+    if (!is_kafka && !batch_convert(scratch, entry, &records->batch))
         records->batch = (struct proto_kafka_batch){.max_timestamp = PROTO_KAFKA_ABSENT};
     size_t plain_max = is_kafka ? BROKER_FORM_PLAIN_MAX : INT32_MAX;
     rt_err err = form_batch_expand(scratch, &records->batch, plain_max, &records->reader);

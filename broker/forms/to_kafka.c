@@ -28,7 +28,7 @@ static struct rt_bytes key_of(const struct form_message *message, struct rt_buf 
 
 // Takes the record's headers from BROKER_FORM_HEADERS_FIELD. Validates them, because any client can
 // send that field.
-static bool exact_headers_take(struct rt_bytes headers, struct proto_kafka_record *record) {
+static bool exact_headers_apply(struct rt_bytes headers, struct proto_kafka_record *record) {
     struct rt_reader r = rt_reader_over(headers);
     struct proto_kafka_record_header header;
     uint32_t count = 0;
@@ -39,8 +39,8 @@ static bool exact_headers_take(struct rt_bytes headers, struct proto_kafka_recor
     return true;
 }
 
-static void properties_take(struct conversion *self, const struct form_message *message,
-                            struct proto_kafka_record *record) {
+static void properties_to_headers(struct conversion *self, const struct form_message *message,
+                                  struct proto_kafka_record *record) {
     struct rt_buf *headers = &self->scratch->headers;
     struct rt_reader r = rt_reader_over(message->metadata);
     struct proto_pb_item item;
@@ -62,8 +62,8 @@ static void message_add(struct conversion *self, const struct form_message *mess
                                         .key = key_of(message, &self->scratch->text)};
     if (!message->has_null_value)
         record.value = message->value.size ? message->value : RT_BYTES_LITERAL("");
-    if (!exact_headers_take(message->exact_headers, &record) && message->has_properties)
-        properties_take(self, message, &record);
+    if (!exact_headers_apply(message->exact_headers, &record) && message->has_properties)
+        properties_to_headers(self, message, &record);
     proto_kafka_builder_add(&self->builder, form_message_timestamp(message, &self->metadata),
                             record);
 }
@@ -88,7 +88,8 @@ static bool messages_add(struct conversion *self, struct rt_bytes payload) {
 }
 
 // Makes the entry, with this payload, the value of the only record.
-static void opaque_put(struct conversion *self, struct rt_bytes payload, const char *reason) {
+static void opaque_record_add(struct conversion *self, struct rt_bytes payload,
+                              const char *reason) {
     struct broker_form_scratch *scratch = self->scratch;
     struct proto_kafka_builder *builder = &self->builder;
     struct form_message message = self->metadata.message;
@@ -114,9 +115,9 @@ static void opaque_put(struct conversion *self, struct rt_bytes payload, const c
 
 static void payload_add(struct conversion *self, struct rt_bytes payload) {
     if (self->metadata.is_encrypted)
-        opaque_put(self, payload, "encrypted");
+        opaque_record_add(self, payload, "encrypted");
     else if (!messages_add(self, payload))
-        opaque_put(self, payload, "unreadable");
+        opaque_record_add(self, payload, "unreadable");
 }
 
 // THE BATCH
@@ -165,7 +166,7 @@ struct rt_bytes broker_form_to_kafka(struct broker_form_scratch *scratch,
     if (self.metadata.chunks <= 1)
         payload_add(&self, entry->payload);
     else if (self.metadata.chunk + 1 >= self.metadata.chunks)
-        opaque_put(&self, entry->payload, "chunk");
+        opaque_record_add(&self, entry->payload, "chunk");
     batch_end(&self);
     return RT_BYTES(NULL, 0);
 }

@@ -22,13 +22,13 @@ static bool lacks_consumers(const json_t *group) {
 }
 
 // Returns the severity of a group's state, which is 0 for one that merely lags.
-static int gravity_of(const json_t *group) {
+static int severity_of(const json_t *group) {
     if (json_object_get(group, "reason")) return lacks_consumers(group) ? 1 : 3;
     return health_number_of(group, "stalledSeconds") >= NOTE_S ? 2 : 0;
 }
 
 bool health_group_has_finding(const json_t *group) {
-    return gravity_of(group) > 0;
+    return severity_of(group) > 0;
 }
 
 // MERGING
@@ -40,7 +40,7 @@ static void partition_add(json_t *group, json_t *row) {
         health_number_of(row, "oldestSeconds") > health_number_of(group, "oldestSeconds") ? row
                                                                                           : group;
     json_t *oldest = json_incref(json_object_get(older, "oldestSeconds"));
-    int graver = gravity_of(row) - gravity_of(group);
+    int graver = severity_of(row) - severity_of(group);
     if (graver > 0 || (!graver && health_number_of(row, "stalledSeconds") >
                                       health_number_of(group, "stalledSeconds"))) {
         json_object_del(group, "reason");
@@ -53,7 +53,7 @@ static void partition_add(json_t *group, json_t *row) {
 static int group_compare(const void *left, const void *right) {
     const json_t *a = *(json_t *const *)left, *b = *(json_t *const *)right;
     double more = health_number_of(b, "messages") - health_number_of(a, "messages");
-    if (gravity_of(a) != gravity_of(b)) return gravity_of(b) - gravity_of(a);
+    if (severity_of(a) != severity_of(b)) return severity_of(b) - severity_of(a);
     if (more != 0) return more > 0 ? 1 : -1;
     return strcmp(health_text_of(a, "name"), health_text_of(b, "name"));
 }
@@ -97,7 +97,7 @@ static bool is_of_kafka(const json_t *group) {
     return strncmp(health_text_of(group, "kind"), "kafka", strlen("kafka")) == 0;
 }
 
-static bool commits(const json_t *group) {
+static bool commits_offsets(const json_t *group) {
     return has_text(group, "kind", "kafkaGroup") || has_text(group, "kind", "rocketmqGroup");
 }
 
@@ -106,7 +106,7 @@ static void name_print(const json_t *group, struct rt_buf *out) {
     if (scheme) topic = scheme + strlen("://");
     const char *local = strrchr(topic, '/');
     struct rt_arena arena = {0};
-    if (is_of_kafka(group) || commits(group))
+    if (is_of_kafka(group) || commits_offsets(group))
         topic = rt_arena_text(&arena, broker_kafka_name_of(rt_bytes_of(topic), &arena));
     rt_buf_print(out, "%s '%s'", health_text_of(group, "title"), health_text_of(group, "name"));
     if (has_text(group, "kind", "amqpQueue") && local)
@@ -153,7 +153,8 @@ static void group_check(const json_t *group, struct health_findings *findings) {
         rt_buf_print(&text, " has no %s",
                      has_text(group, "kind", "amqpQueue") ? "consumer" : "member");
     } else if (health_number_of(group, "stalledSeconds") >= NOTE_S) {
-        rt_buf_print(&text, " has %s nothing for ", commits(group) ? "committed" : "acknowledged");
+        rt_buf_print(&text, " has %s nothing for ",
+                     commits_offsets(group) ? "committed" : "acknowledged");
         health_time_print(health_number_of(group, "stalledSeconds"), &text);
         if (suffix && !has_text(group, "partition", health_text_of(group, "topic")))
             rt_buf_print(&text, " on partition %s", suffix + 1);

@@ -40,7 +40,7 @@ bool health_server_serves(const json_t *server);
 // seconds without a majority, so a minority also counts if the broker could not list the bookies.
 bool health_is_metadata_lost(const struct health_facts *facts);
 // Scores a broker's view: the more of the cluster the broker reaches, the lower the result.
-size_t health_view_faults(const json_t *view);
+size_t health_view_fault_score(const json_t *view);
 // The share of a resource of a load report, such as "cpu", that is used.
 double health_percent_used(const json_t *report, const char *resource);
 

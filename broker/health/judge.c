@@ -157,7 +157,7 @@ static void absences_check(json_t *problems, const struct health_facts *facts) {
     }
 }
 
-static void unasked_check(json_t *problems, const struct health_facts *facts) {
+static void failed_queries_check(json_t *problems, const struct health_facts *facts) {
     const char *name;
     json_t *reason;
     json_object_foreach(facts->unasked, name, reason)
@@ -300,7 +300,7 @@ static void command_add(json_t *finding, const json_t *topic) {
 
 // Counts the blocked topics that lack consumers, or those that do not, and returns the one with the
 // largest backlog, or NULL.
-static const json_t *blocked_count(const json_t *topics, bool lack_consumers, size_t *count) {
+static const json_t *worst_blocked_find(const json_t *topics, bool lack_consumers, size_t *count) {
     const json_t *topic, *worst = NULL;
     size_t i = 0;
     *count = 0;
@@ -318,7 +318,7 @@ static const json_t *blocked_count(const json_t *topics, bool lack_consumers, si
 // meanwhile is its purpose.
 static void topics_check(struct health_findings *findings, const struct health_facts *facts) {
     size_t count = 0;
-    const json_t *topic = blocked_count(facts->blocked, false, &count);
+    const json_t *topic = worst_blocked_find(facts->blocked, false, &count);
     if (topic)
         command_add(
             health_finding_add(findings->problems, "subscriptionBlocked",
@@ -326,7 +326,7 @@ static void topics_check(struct health_findings *findings, const struct health_f
                                "command says why:",
                                count),
             topic);
-    topic = blocked_count(facts->blocked, true, &count);
+    topic = worst_blocked_find(facts->blocked, true, &count);
     if (topic)
         command_add(
             health_finding_add(findings->notes, "noConsumers",
@@ -371,7 +371,7 @@ static void cluster_check(const struct health_facts *facts, struct health_findin
     topics_check(findings, facts);
     health_groups_check(facts, findings);
     mqtt_check(findings, json_object_get(facts->mqtt, "findings"));
-    unasked_check(findings->problems, facts);
+    failed_queries_check(findings->problems, facts);
 }
 
 void health_findings_make(const struct health_facts *facts, struct health_findings *findings) {
@@ -384,7 +384,7 @@ void health_findings_make(const struct health_facts *facts, struct health_findin
     } else if (facts->load) {
         cluster_check(facts, findings);
     } else if (json_object_size(facts->unasked)) {
-        unasked_check(findings->problems, facts);
+        failed_queries_check(findings->problems, facts);
     } else {
         health_finding_add(findings->problems, "brokersUnknown",
                            "The broker has no list of brokers, so nothing was checked.");

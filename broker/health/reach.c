@@ -11,7 +11,7 @@ static size_t unreached_count(const json_t *view, const char *group) {
     return count;
 }
 
-size_t health_view_faults(const json_t *view) {
+size_t health_view_fault_score(const json_t *view) {
     enum { GRAVE = 1000 };  // more than any number of servers
     bool is_grave = json_object_get(view, "metadataSilentSeconds") ||
                     json_is_string(json_object_get(view, "steppedAside"));
@@ -28,7 +28,8 @@ static bool is_reached_by_any(json_t *views, const char *group, const char *name
     return false;
 }
 
-static void cut_report(json_t *problems, const char *id, const char *noun, struct rt_buf *names) {
+static void unreachable_report(json_t *problems, const char *id, const char *noun,
+                               struct rt_buf *names) {
     if (names->size)
         health_finding_add(problems, "cannotReach",
                            "Broker %s cannot reach these %s, although they run: %.*s. Check the "
@@ -46,7 +47,7 @@ static void servers_check(json_t *views, const char *id, const char *group, cons
         if (json_is_false(is_reached) && is_reached_by_any(views, group, name))
             rt_buf_print(&names, "%s%s", names.size ? ", " : "", name);
     }
-    cut_report(problems, id, noun, &names);
+    unreachable_report(problems, id, noun, &names);
 }
 
 static void peers_check(json_t *views, const char *id, json_t *problems) {
@@ -57,7 +58,7 @@ static void peers_check(json_t *views, const char *id, json_t *problems) {
         if (name && json_is_object(json_object_get(views, name)))
             rt_buf_print(&names, "%s%s", names.size ? ", " : "", name);
     }
-    cut_report(problems, id, "brokers", &names);
+    unreachable_report(problems, id, "brokers", &names);
 }
 
 static void view_check(const struct health_facts *facts, const char *id, const json_t *view,

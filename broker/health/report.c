@@ -14,12 +14,12 @@ static const struct member {
                MEMBER(groups),  MEMBER(views),  MEMBER(damage)};
 enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
 
-static json_t **place_of(struct health_facts *facts, size_t index) {
+static json_t **member_slot_of(struct health_facts *facts, size_t index) {
     return (json_t **)(void *)((char *)facts + members[index].offset);
 }
 
 void health_facts_fini(struct health_facts *facts) {
-    for (size_t i = 0; i < MEMBERS; i++) json_decref(*place_of(facts, i));
+    for (size_t i = 0; i < MEMBERS; i++) json_decref(*member_slot_of(facts, i));
     json_decref(facts->blocked);
     json_decref(facts->workers);
     json_decref(facts->unasked);
@@ -39,7 +39,7 @@ json_t *health_report_make(const struct health_facts *facts) {
     struct health_findings findings;
     json_t *shown = json_pack("{s:I}", "topicCount", facts->topics);
     for (size_t i = 0; i < MEMBERS; i++) {
-        json_t *value = *place_of(&borrowed, i);
+        json_t *value = *member_slot_of(&borrowed, i);
         if (value) json_object_set(shown, members[i].name, value);
     }
     health_findings_make(facts, &findings);
@@ -54,7 +54,7 @@ bool health_report_read(const json_t *report, struct health_facts *facts,
         (struct health_facts){.has_asked_for_bookies = true,
                               .topics = json_integer_value(json_object_get(shown, "topicCount"))};
     for (size_t i = 0; i < MEMBERS; i++)
-        *place_of(facts, i) = json_incref(json_object_get(shown, members[i].name));
+        *member_slot_of(facts, i) = json_incref(json_object_get(shown, members[i].name));
     *findings = (struct health_findings){.problems = json_array(), .notes = json_array()};
     json_array_extend(findings->notes, json_object_get(report, "notes"));
     return json_array_extend(findings->problems, json_object_get(report, "problems")) == 0;

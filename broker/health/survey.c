@@ -40,7 +40,7 @@ static json_t *failure_of(const struct health_question *question) {
                             : json_string("no answer came");
 }
 
-static void fact_take(struct health_survey *self, const struct health_question *question) {
+static void fact_store(struct health_survey *self, const struct health_question *question) {
     json_t **fact = fact_of(self, question);
     if (question->answer) {
         json_decref(*fact);
@@ -50,21 +50,21 @@ static void fact_take(struct health_survey *self, const struct health_question *
         json_object_set_new(self->facts.unasked, question->subject->name, failure_of(question));
 }
 
-static void damage_take(struct health_survey *self, const struct health_question *question) {
-    fact_take(self, question);
+static void damage_store(struct health_survey *self, const struct health_question *question) {
+    fact_store(self, question);
     self->facts.is_damage_unknown = has_failed(question);
 }
 
 // Keeps only a few keys, because a role that may read the report is not always allowed to read the
 // whole configuration.
-static void config_take(struct health_survey *self, const struct health_question *question) {
+static void config_store(struct health_survey *self, const struct health_question *question) {
     static const char *const keys[] = {"clusterName",
                                        "authenticationEnabled",
                                        "loadBalancerEnabled",
                                        "loadBalancerReportUpdateMaxIntervalMinutes",
                                        "managedLedgerDefaultEnsembleSize",
                                        "webSocketServiceEnabled"};
-    if (!question->answer) return fact_take(self, question);
+    if (!question->answer) return fact_store(self, question);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         json_t *value = json_object_get(question->answer, keys[i]);
         if (value) json_object_set(self->facts.config, keys[i], value);
@@ -73,12 +73,12 @@ static void config_take(struct health_survey *self, const struct health_question
 
 // Stores a broker's view. It is null if the broker has not answered, and {} if it has none or
 // refuses the request.
-static void view_take(struct health_survey *self, const struct health_question *question) {
+static void view_store(struct health_survey *self, const struct health_question *question) {
     const char *told = json_string_value(json_object_get(question->answer, "brokerId"));
     const char *id = question->broker ? question->broker : told ? told : self->own_id;
     if (!question->broker && told)
         json_object_set_new(self->facts.config, "brokerId", json_string(told));
-    if (!id) return fact_take(self, question);
+    if (!id) return fact_store(self, question);
     json_t *view = told && strcmp(told, id) == 0 ? json_incref(question->answer)
                    : !told && question->status   ? json_object()
                                                  : json_null();
@@ -86,13 +86,13 @@ static void view_take(struct health_survey *self, const struct health_question *
     if (has_failed(question)) json_object_set_new(self->failures, id, failure_of(question));
 }
 
-static const char *asked_id(const struct health_survey *self,
-                            const struct health_question *question) {
+static const char *queried_broker_id(const struct health_survey *self,
+                                     const struct health_question *question) {
     return question->broker ? question->broker : self->own_id;
 }
 
-static void topics_take(struct health_survey *self, const struct health_question *question) {
-    const char *id = asked_id(self, question);
+static void topics_store(struct health_survey *self, const struct health_question *question) {
+    const char *id = queried_broker_id(self, question);
     json_t *count = json_object_get(question->answer, "topicCount");
     json_array_extend(*fact_of(self, question), json_object_get(question->answer, "topics"));
     if (count)
@@ -101,16 +101,16 @@ static void topics_take(struct health_survey *self, const struct health_question
         json_object_set_new(self->failures, id, failure_of(question));
 }
 
-static void blocked_take(struct health_survey *self, const struct health_question *question) {
+static void blocked_store(struct health_survey *self, const struct health_question *question) {
     json_t *rows = json_object_get(question->answer, "groups"), *row;
     size_t i = 0;
-    topics_take(self, question);
+    topics_store(self, question);
     json_array_foreach(rows, i, row)
-        json_object_set_new(row, "broker", json_string(asked_id(self, question)));
+        json_object_set_new(row, "broker", json_string(queried_broker_id(self, question)));
     json_array_extend(self->facts.groups, rows);
 }
 
-static void reason_take(struct health_survey *self, const struct health_question *question) {
+static void reason_store(struct health_survey *self, const struct health_question *question) {
     if (question->answer)
         json_object_set(json_array_get(self->facts.groups, question->group), "why",
                         question->answer);
@@ -118,37 +118,37 @@ static void reason_take(struct health_survey *self, const struct health_question
 
 // SUBJECTS
 
-static const struct health_subject load = {V2 "brokers/load-report", fact_take, FACT(load),
+static const struct health_subject load = {V2 "brokers/load-report", fact_store, FACT(load),
                                            "the brokers"},
-                                   leader = {V2 "brokers/leaderBroker", fact_take, FACT(leader),
+                                   leader = {V2 "brokers/leaderBroker", fact_store, FACT(leader),
                                              NULL},
-                                   absent = {HEALTH_ABSENT_PATH, fact_take, FACT(absent),
+                                   absent = {HEALTH_ABSENT_PATH, fact_store, FACT(absent),
                                              "missing brokers"},
-                                   view = {V2 "brokers/reachability", view_take, FACT(views),
+                                   view = {V2 "brokers/reachability", view_store, FACT(views),
                                            "what the broker reaches"},
-                                   reason = {NULL, reason_take, 0, NULL};
+                                   reason = {NULL, reason_store, 0, NULL};
 
 static const struct health_subject of_cluster[] = {
-    {V2 "brokers/metadata-servers", fact_take, FACT(servers), "the metadata servers"},
-    {V2 "brokers/configuration/runtime", config_take, FACT(config), "the configuration"},
-    {V2 "bookies/status", fact_take, FACT(bookies), NULL},
-    {V2 "bookies/damage", damage_take, FACT(damage), NULL},
-    {V2 "region/pair", fact_take, FACT(pair), "the standby"},
-    {"/admin/v3/mqtt/shards", fact_take, FACT(mqtt), "MQTT's sessions"},
+    {V2 "brokers/metadata-servers", fact_store, FACT(servers), "the metadata servers"},
+    {V2 "brokers/configuration/runtime", config_store, FACT(config), "the configuration"},
+    {V2 "bookies/status", fact_store, FACT(bookies), NULL},
+    {V2 "bookies/damage", damage_store, FACT(damage), NULL},
+    {V2 "region/pair", fact_store, FACT(pair), "the standby"},
+    {"/admin/v3/mqtt/shards", fact_store, FACT(mqtt), "MQTT's sessions"},
     {"/admin/v3/amqp/consumers?sort=unacknowledged_seconds&sort_reverse=true&page=1&page_size=10",
-     fact_take, FACT(workers), "AMQP's consumers"}};
+     fact_store, FACT(workers), "AMQP's consumers"}};
 
 // Each broker knows only its own topics, and lists at most 5,000.
 static const struct health_subject of_broker[] = {
-    {SUMMARIES "limit=5&sort=msgRateIn", topics_take, FACT(busiest), NULL},
-    {SUMMARIES "limit=5&sort=msgBacklog", topics_take, FACT(lagging), NULL},
-    {SUMMARIES "limit=5000&sort=msgBacklog&state=blocked", blocked_take, FACT(blocked), NULL}};
+    {SUMMARIES "limit=5&sort=msgRateIn", topics_store, FACT(busiest), NULL},
+    {SUMMARIES "limit=5&sort=msgBacklog", topics_store, FACT(lagging), NULL},
+    {SUMMARIES "limit=5000&sort=msgBacklog&state=blocked", blocked_store, FACT(blocked), NULL}};
 static_assert(HEALTH_TOPICS == 5 && HEALTH_GROUPS == 10);
 
 // ROUNDS
 
-static struct health_question *question_add(struct health_survey *self,
-                                            const struct health_subject *subject, const char *id) {
+static struct health_question *query_add(struct health_survey *self,
+                                         const struct health_subject *subject, const char *id) {
     if (self->count == self->capacity) {
         struct health_question *former = self->questions;
         self->capacity = 2 * self->capacity + 16;
@@ -167,7 +167,7 @@ static struct health_question *question_add(struct health_survey *self,
 
 // Processes the responses of a round. With `retries`, a request that failed at once is retried in
 // the next round: a server that is starting or stopping soon serves or is gone.
-static void answers_take(struct health_survey *self, bool retries) {
+static void replies_process(struct health_survey *self, bool retries) {
     const size_t count = self->count;
     self->count = 0;
     for (size_t i = 0; i < count; i++) {
@@ -183,28 +183,28 @@ static void answers_take(struct health_survey *self, bool retries) {
     }
 }
 
-static json_t *registered(const struct health_survey *self) {
+static json_t *registered_brokers(const struct health_survey *self) {
     return json_object_get(self->facts.load, "brokers");
 }
 
-static void brokers_ask(struct health_survey *self) {
-    question_add(self, &load, NULL);
-    question_add(self, &leader, NULL);
+static void brokers_query(struct health_survey *self) {
+    query_add(self, &load, NULL);
+    query_add(self, &leader, NULL);
 }
 
-static void all_ask(struct health_survey *self) {
+static void all_facts_query(struct health_survey *self) {
     const char *id;
     json_t *record;
     self->facts.has_asked_for_bookies = true;
-    question_add(self, &view, NULL);
-    question_add(self, &absent, NULL);
+    query_add(self, &view, NULL);
+    query_add(self, &absent, NULL);
     for (size_t i = 0; i < sizeof(of_cluster) / sizeof(of_cluster[0]); i++)
-        question_add(self, &of_cluster[i], NULL);
-    json_object_update(self->records, registered(self));
-    json_object_foreach(registered(self), id, record) {
-        if (!self->own_id || strcmp(id, self->own_id) != 0) question_add(self, &view, id);
+        query_add(self, &of_cluster[i], NULL);
+    json_object_update(self->records, registered_brokers(self));
+    json_object_foreach(registered_brokers(self), id, record) {
+        if (!self->own_id || strcmp(id, self->own_id) != 0) query_add(self, &view, id);
         for (size_t i = 0; i < sizeof(of_broker) / sizeof(of_broker[0]); i++)
-            question_add(self, &of_broker[i], id);
+            query_add(self, &of_broker[i], id);
     }
 }
 
@@ -214,13 +214,13 @@ static json_t *peers_of(const struct health_survey *self) {
     return json_object_get(json_object_get(self->facts.views, id), "brokers");
 }
 
-static void retry_ask(struct health_survey *self) {
+static void retry_queries_add(struct health_survey *self) {
     const json_t *peer;
     size_t i = 0;
     if (self->count) self->pause_ms = (unsigned)RT_RETRY_NORMAL.first_ms;
     if (self->count) {
-        brokers_ask(self);
-        question_add(self, &absent, NULL);
+        brokers_query(self);
+        query_add(self, &absent, NULL);
     }
     json_array_foreach(peers_of(self), i, peer) {
         const char *id = health_text_of(peer, "id"), *url = health_text_of(peer, "webUrl");
@@ -229,13 +229,13 @@ static void retry_ask(struct health_survey *self) {
             continue;
         const char *key = strncmp(url, "https:", 6) == 0 ? "webServiceUrlTls" : "webServiceUrl";
         json_object_set_new(self->records, id, json_pack("{s:s}", key, url));
-        question_add(self, &view, id);
+        query_add(self, &view, id);
     }
 }
 
 // Asks why the group's worst partition is blocked. The name of a subscription is encoded twice, as
 // by Pulsar's tools.
-static void reason_ask(struct health_survey *self, size_t index) {
+static void reason_query(struct health_survey *self, size_t index) {
     const json_t *group = json_array_get(self->facts.groups, index);
     const char *topic = json_string_value(json_object_get(group, "partition"));
     const char *subscription = json_string_value(json_object_get(group, "subscription"));
@@ -249,25 +249,25 @@ static void reason_ask(struct health_survey *self, size_t index) {
     broker_name_encode(rt_bytes_of(subscription), &once);
     broker_name_encode(rt_buf_bytes(&once), &path);
     rt_buf_print(&path, "/why-blocked");
-    struct health_question *question = question_add(self, &reason, health_text_of(group, "broker"));
+    struct health_question *question = query_add(self, &reason, health_text_of(group, "broker"));
     question->path = rt_arena_text(&self->arena, rt_buf_bytes(&path));
     question->group = index;
     rt_buf_fini(&once);
     rt_buf_fini(&path);
 }
 
-static void reasons_ask(struct health_survey *self) {
+static void reasons_query(struct health_survey *self) {
     self->facts.groups = health_groups_merge(self->facts.groups);
     if (health_is_metadata_lost(&self->facts)) return;
     for (size_t i = 0; i < json_array_size(self->facts.groups) && i < HEALTH_GROUPS; i++) {
-        if (health_group_has_finding(json_array_get(self->facts.groups, i))) reason_ask(self, i);
+        if (health_group_has_finding(json_array_get(self->facts.groups, i))) reason_query(self, i);
     }
 }
 
 // Returns whether to wait and ask again, because just after a start or a failover the broker may
 // not know the others or their leader yet.
 static bool awaits_election(struct health_survey *self) {
-    if ((json_object_size(registered(self)) && self->facts.leader) ||
+    if ((json_object_size(registered_brokers(self)) && self->facts.leader) ||
         self->waited_ms >= ELECTION_MS)
         return false;
     self->waited_ms += self->pause_ms = ELECTION_POLL_MS;
@@ -277,16 +277,16 @@ static bool awaits_election(struct health_survey *self) {
 static void phase_begin(struct health_survey *self) {
     switch ((enum phase)self->phase) {
     case PHASE_NEW: return;
-    case PHASE_BROKERS: return brokers_ask(self);
-    case PHASE_ALL: return all_ask(self);
-    case PHASE_RETRY: return retry_ask(self);
-    case PHASE_REASONS: return reasons_ask(self);
+    case PHASE_BROKERS: return brokers_query(self);
+    case PHASE_ALL: return all_facts_query(self);
+    case PHASE_RETRY: return retry_queries_add(self);
+    case PHASE_REASONS: return reasons_query(self);
     }
 }
 
 bool health_survey_next(struct health_survey *self) {
     self->pause_ms = 0;
-    answers_take(self, self->phase == PHASE_ALL);
+    replies_process(self, self->phase == PHASE_ALL);
     if (self->phase == PHASE_BROKERS && !self->facts.load) return false;
     if (self->phase == PHASE_BROKERS && awaits_election(self)) self->phase = PHASE_NEW;
     while (self->phase < PHASE_REASONS) {
@@ -315,7 +315,7 @@ void health_survey_init(struct health_survey *self, const char *own_id) {
 // THE END
 
 // Moves the topic with the largest value from one list to the other.
-static void largest_take(json_t *from, const char *member, json_t *to) {
+static void largest_move(json_t *from, const char *member, json_t *to) {
     size_t best = 0;
     for (size_t i = 1; i < json_array_size(from); i++) {
         if (health_number_of(json_array_get(from, i), member) >
@@ -329,19 +329,19 @@ static void largest_take(json_t *from, const char *member, json_t *to) {
 static json_t *top_of(json_t *all, const char *member) {
     json_t *top = json_array();
     while (json_array_size(all) && json_array_size(top) < HEALTH_TOPICS)
-        largest_take(all, member, top);
+        largest_move(all, member, top);
     json_decref(all);
     return top;
 }
 
 // Resolves the failed requests. A broker that has left during the query does not count as
 // unresponsive, and an unresponsive one already has its finding.
-static void failures_settle(struct health_survey *self) {
+static void failures_record(struct health_survey *self) {
     const char *id;
     json_t *failure;
     json_object_foreach(self->failures, id, failure) {
         const json_t *own = json_object_get(self->facts.views, id);
-        if (!json_object_get(registered(self), id)) {
+        if (!json_object_get(registered_brokers(self), id)) {
             if (!json_object_size(own)) json_object_del(self->facts.views, id);
         } else if (!json_is_null(own)) {
             const char *name = rt_arena_print(&self->arena, "the topics of broker %s", id);
@@ -351,7 +351,7 @@ static void failures_settle(struct health_survey *self) {
 }
 
 // A broker that has stepped aside runs, although it is not registered and may be out of reach.
-static void aside_settle(struct health_survey *self) {
+static void stepped_aside_apply(struct health_survey *self) {
     const json_t *peer;
     size_t i = 0;
     json_array_foreach(peers_of(self), i, peer) {
@@ -371,9 +371,9 @@ json_t *health_survey_end(struct health_survey *self, uint64_t now_ms) {
     struct health_facts *facts = &self->facts;
     const char *id;
     json_t *count;
-    answers_take(self, false);
-    failures_settle(self);
-    aside_settle(self);
+    replies_process(self, false);
+    failures_record(self);
+    stepped_aside_apply(self);
     json_object_foreach(self->counts, id, count) facts->topics += json_integer_value(count);
     facts->busiest = top_of(facts->busiest, "msgRateIn");
     facts->lagging = top_of(facts->lagging, "msgBacklog");

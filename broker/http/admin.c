@@ -131,7 +131,7 @@ struct early_request {
     struct rt_http_request *request;
 };
 
-static bool is_early(const struct broker_admin *admin) {
+static bool is_starting(const struct broker_admin *admin) {
     return !admin->site && !admin->is_closing && !admin->hindrance &&
            rt_loop_clock(admin->loop) - admin->opened_ns < START_TIMEOUT_NS;
 }
@@ -183,7 +183,7 @@ static void call_begin(struct rt_http_request *request) {
     const struct admin_route *route = route_of(request);
     bool is_served = admin->site && !admin->is_closing;
     if (!is_served && route->need != ADMIN_ANYBODY) {
-        if (is_early(admin)) return early_request_hold(admin, request);
+        if (is_starting(admin)) return early_request_hold(admin, request);
         const char *why = admin->is_closing ? "The broker is stopping" : "The broker is starting";
         if (admin->hindrance)
             why = rt_arena_print(rt_http_arena(request), ADMIN_HINDRANCE_FORMAT, admin->hindrance);
@@ -234,7 +234,7 @@ static void route_add(struct broker_admin *admin, const struct admin_route *rout
         route_put(admin, route, rt_arena_print(&admin->arena, "%s/", pattern));
 }
 
-static void old_add(struct broker_admin *admin, const struct admin_route *route) {
+static void legacy_routes_add(struct broker_admin *admin, const struct admin_route *route) {
     const char *old[2];
     size_t count = admin_old_paths(route->pattern, &admin->arena, old);
     for (size_t i = 0; i < count; i++) route_add(admin, route, old[i]);
@@ -254,7 +254,7 @@ static void routes_fill(struct broker_admin *admin) {
             if (i < TABLES)
                 route_add(admin, route, route->pattern);
             else
-                old_add(admin, route);
+                legacy_routes_add(admin, route);
         }
     }
 }

@@ -56,7 +56,7 @@ static rt_err certificate_check(const struct mqtt_host_config *config, struct rt
     return rt_tls_server_check_now(&config->tls, "mqttListeners", why);
 }
 
-static rt_err ports_settle(struct mqtt_host_config *config, struct rt_why *why) {
+static rt_err ports_resolve(struct mqtt_host_config *config, struct rt_why *why) {
     size_t row = 0;
     while (broker_listener_table[row] != &broker_mqtt_listener) row++;
     config->settings = broker_listener_settings(broker_listener_table, row, &config->shared);
@@ -86,7 +86,7 @@ static rt_err access_derive(struct mqtt_host_config *config, struct rt_why *why)
     return rt_tls_client_check_now(&config->access.tls, "brokerServiceURL", why);
 }
 
-static rt_err brokers_settle(struct mqtt_host_config *config, struct rt_why *why) {
+static rt_err brokers_resolve(struct mqtt_host_config *config, struct rt_why *why) {
     if (!config->service_url[0])
         return rt_why_set(
             why, RT_EINVAL,
@@ -102,7 +102,7 @@ static rt_err brokers_settle(struct mqtt_host_config *config, struct rt_why *why
     return access_derive(config, why);
 }
 
-rt_err mqtt_host_config_settle(struct mqtt_host_config *config, struct rt_why *why) {
-    rt_err err = ports_settle(config, why);
-    return err ? err : brokers_settle(config, why);
+rt_err mqtt_host_config_resolve(struct mqtt_host_config *config, struct rt_why *why) {
+    rt_err err = ports_resolve(config, why);
+    return err ? err : brokers_resolve(config, why);
 }

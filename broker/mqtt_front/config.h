@@ -27,7 +27,7 @@ void mqtt_host_keys_open(struct rt_option_table *keys);
 rt_err mqtt_host_config_load(struct mqtt_host_config *config, const struct rt_config_source *source,
                              struct rt_config_report *report);
 // Checks that the keys fit together, and fills in the derived members. It reads certificates.
-rt_err mqtt_host_config_settle(struct mqtt_host_config *config, struct rt_why *why);
+rt_err mqtt_host_config_resolve(struct mqtt_host_config *config, struct rt_why *why);
 void mqtt_host_config_fini(struct mqtt_host_config *config);
 
 #endif

@@ -47,7 +47,7 @@ static void on_users(struct broker_remote_call *call, const struct broker_refusa
     broker_user_mirror_answer(&host->users, RT_EUNREACHABLE, refusal->why, answer);
 }
 
-static void users_ask(struct broker_user_mirror *users, const char *question) {
+static void users_query(struct broker_user_mirror *users, const char *question) {
     struct mqtt_host *host = rt_container_of(users, struct mqtt_host, users);
     const struct mqtt_caller *caller = &host->loops[0].brokers.caller;
     host->users_call = (struct broker_remote_call){
@@ -63,7 +63,7 @@ static void users_cancel(struct broker_user_mirror *users) {
 
 // CLOSING. The steps appear in reverse order.
 
-static struct rt_task *next_step(struct rt_task *task, void (*run)(struct rt_task *)) {
+static struct rt_task *close_task_init(struct rt_task *task, void (*run)(struct rt_task *)) {
     rt_task_init(task, run, "mqtt.host_close");
     return task;
 }
@@ -81,51 +81,51 @@ static void host_free(struct rt_task *task) {
 
 static void auth_stop(struct rt_task *task) {
     struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
-    broker_auth_stop(host->auth, next_step(&host->step, host_free));
+    broker_auth_stop(host->auth, close_task_init(&host->step, host_free));
 }
 
 static void web_close(struct rt_task *task) {
     struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
-    mqtt_host_web_close(&host->web, next_step(task, auth_stop));
+    mqtt_host_web_close(&host->web, close_task_init(task, auth_stop));
 }
 
 static void on_loop_closed(struct rt_task *task) {
     struct mqtt_host *host = rt_container_of(task, struct host_loop, step)->host;
     if (--host->open_loops) return;
-    broker_connection_gate_close(&host->gate, next_step(&host->step, web_close));
+    broker_connection_gate_close(&host->gate, close_task_init(&host->step, web_close));
 }
 
-static void loop_report(struct rt_task *task) {
+static void loop_report_closed(struct rt_task *task) {
     struct host_loop *loop = rt_container_of(task, struct host_loop, step);
-    rt_post(loop->host->gate.loop, next_step(task, on_loop_closed));
+    rt_post(loop->host->gate.loop, close_task_init(task, on_loop_closed));
 }
 
 static void loop_close_brokers(struct rt_task *task) {
     struct host_loop *loop = rt_container_of(task, struct host_loop, step);
-    mqtt_brokers_close(&loop->brokers, next_step(task, loop_report));
+    mqtt_brokers_close(&loop->brokers, close_task_init(task, loop_report_closed));
 }
 
-static void loop_close_front(struct rt_task *task) {
+static void loop_close_gateway(struct rt_task *task) {
     struct host_loop *loop = rt_container_of(task, struct host_loop, step);
     for (size_t i = 0; i < loop->mirror_count; i++) mqtt_rules_mirror_stop(&loop->mirrors[i]);
     mqtt_front_close(loop->server);
-    broker_logins_close(loop->server->logins, next_step(task, loop_close_brokers));
+    broker_logins_close(loop->server->logins, close_task_init(task, loop_close_brokers));
 }
 
 static void loops_close(struct rt_task *task) {
     struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
     for (unsigned i = 0; i < host->machine->loop_count; i++)
-        rt_post(host->servers[i].loop, next_step(&host->loops[i].step, loop_close_front));
+        rt_post(host->servers[i].loop, close_task_init(&host->loops[i].step, loop_close_gateway));
 }
 
 static void users_stop(struct rt_task *task) {
     struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
-    broker_user_mirror_stop(&host->users, next_step(task, loops_close));
+    broker_user_mirror_stop(&host->users, close_task_init(task, loops_close));
 }
 
 void mqtt_host_close(struct mqtt_host *host, struct rt_task *closed) {
     host->closed = closed;
-    broker_net_drain(host->net, next_step(&host->step, users_stop));
+    broker_net_drain(host->net, close_task_init(&host->step, users_stop));
 }
 
 // STARTING
@@ -165,14 +165,14 @@ static void loops_start(struct mqtt_host *host) {
     host->net = mqtt_front_net_new(host->servers);
     for (unsigned i = 1; i < count; i++) rt_post(host->servers[i].loop, &host->loops[i].start);
     loop_start(&host->loops[0].start);
-    host->users = (struct broker_user_mirror){.ask = users_ask, .cancel = users_cancel};
+    host->users = (struct broker_user_mirror){.ask = users_query, .cancel = users_cancel};
     if (broker_auth_takes_passwords(host->auth))
         broker_user_mirror_start(&host->users, broker_auth_tables(host->auth));
 }
 
 // Returns why the gateway is not ready, or NULL. A later outage of the brokers does not count, or
 // load balancers would cut all devices off.
-static const char *unreadiness(struct mqtt_host_web *web) {
+static const char *not_ready_reason(struct mqtt_host_web *web) {
     const struct mqtt_host *host = rt_container_of(web, struct mqtt_host, web);
     if (host->closed) return "The front is stopping";
     for (size_t i = 0; i < host->loops[0].mirror_count; i++) {
@@ -191,7 +191,7 @@ rt_err mqtt_host_listen(struct mqtt_host *host, const char *name, struct broker_
         broker_tables_start_empty(broker_auth_tables(host->auth));
     broker_auth_start(host->auth);
     loops_start(host);
-    host->web = (struct mqtt_host_web){.server = host->servers, .unreadiness = unreadiness};
+    host->web = (struct mqtt_host_web){.server = host->servers, .unreadiness = not_ready_reason};
     const struct mqtt_endpoints *endpoints = &host->config->endpoints;
     rt_err err =
         broker_net_listen(host->net, endpoints->items, endpoints->count, name, address, why);

@@ -27,7 +27,7 @@ static void ask(struct rt_timer *timer) {
     rt_buf_fini(&bytes);
 }
 
-static void bytes_forget(struct mqtt_rules_mirror *self) {
+static void partial_discard(struct mqtt_rules_mirror *self) {
     rt_buf_fini(&self->partial);
     self->received = 0;
 }
@@ -51,13 +51,14 @@ static rt_err rules_publish(struct mqtt_rules_mirror *self, struct rt_why *why) 
     return RT_OK;
 }
 
-static rt_err piece_take(struct mqtt_rules_mirror *self, struct rt_bytes answer,
-                         struct rt_why *why) {
+static rt_err fragment_append(struct mqtt_rules_mirror *self, struct rt_bytes answer,
+                              struct rt_why *why) {
     struct rt_reader r = rt_reader_over(answer);
     struct rt_bytes digest = rt_read_bytes(&r, sizeof(self->digest));
     uint64_t size = rt_read_varint(&r);
     struct rt_bytes piece = rt_read_rest(&r);
-    if (!rt_bytes_equal(digest, RT_BYTES(self->digest, sizeof(self->digest)))) bytes_forget(self);
+    if (!rt_bytes_equal(digest, RT_BYTES(self->digest, sizeof(self->digest))))
+        partial_discard(self);
     if (rt_reader_failed(&r) || size > RULES_SIZE_MAX || self->received + piece.size > size)
         return rt_why_set(why, RT_EPROTO, "The answer is not understood");
     memcpy(self->digest, digest.data, sizeof(self->digest));
@@ -71,8 +72,8 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     struct mqtt_rules_mirror *self = rt_container_of(call, struct mqtt_rules_mirror, call);
     struct rt_why why = {{0}};
     if (refusal) return attempt_fail(self, refusal->why);
-    if (piece_take(self, answer, &why)) {
-        bytes_forget(self);
+    if (fragment_append(self, answer, &why)) {
+        partial_discard(self);
         return attempt_fail(self, why.text);
     }
     self->failures = 0;
@@ -93,5 +94,5 @@ void mqtt_rules_mirror_start(struct mqtt_rules_mirror *mirror, struct mqtt_serve
 void mqtt_rules_mirror_stop(struct mqtt_rules_mirror *mirror) {
     mirror->caller->abandon(&mirror->call);
     rt_timer_cancel(&mirror->timer);
-    bytes_forget(mirror);
+    partial_discard(mirror);
 }

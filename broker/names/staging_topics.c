@@ -19,7 +19,7 @@ static void sibling_name(const struct broker_name *name, struct rt_bytes local,
 
 // Whether clients may use the target. The broker writes to it with its own rights, so this check
 // keeps clients out of system topics.
-static bool is_of_clients(const struct broker_name *staging, struct rt_bytes local) {
+static bool is_client_topic(const struct broker_name *staging, struct rt_bytes local) {
     struct rt_buf full = {0};
     struct broker_name target;
     if (!local.size) return false;
@@ -34,7 +34,7 @@ static bool is_of_clients(const struct broker_name *staging, struct rt_bytes loc
 
 // Removes the last dot and what follows it, and returns the latter, or an empty text if there is no
 // dot.
-static struct rt_bytes last_part_take(struct rt_bytes *text) {
+static struct rt_bytes last_segment_pop(struct rt_bytes *text) {
     size_t at = text->size;
     while (at && text->data[at - 1] != '.') at--;
     if (!at) return RT_BYTES(NULL, 0);
@@ -56,8 +56,8 @@ static bool delays_split(const struct broker_name *name, struct rt_bytes local,
                          struct rt_bytes *topic, struct rt_bytes *partition) {
     uint64_t value;
     *topic = rt_bytes_skip(local, strlen(BROKER_DELAYS_PREFIX));
-    const struct rt_bytes tag = last_part_take(topic);
-    *partition = last_part_take(topic);
+    const struct rt_bytes tag = last_segment_pop(topic);
+    *partition = last_segment_pop(topic);
     if (rt_bytes_equal(*partition, RT_BYTES_LITERAL(UNPARTITIONED)))
         partition->size = 0;
     else if (!is_partition_number(*partition))
@@ -66,7 +66,7 @@ static bool delays_split(const struct broker_name *name, struct rt_bytes local,
            rt_hex_read_lower((const char *)tag.data, TAG_DIGITS, &value) &&
            !rt_bytes_starts_with(*topic, RT_BYTES_LITERAL(BROKER_HALF_PREFIX)) &&
            !rt_bytes_starts_with(*topic, RT_BYTES_LITERAL(BROKER_DELAYS_PREFIX)) &&
-           is_of_clients(name, *topic);
+           is_client_topic(name, *topic);
 }
 
 static enum broker_half_role delays_role_of(const struct broker_name *name) {
@@ -111,7 +111,7 @@ enum broker_half_role broker_half_role_of(const struct broker_name *name, struct
     bool has_suffix = rest.size >= suffix.size &&
                       rt_bytes_equal(rt_bytes_skip(rest, rest.size - suffix.size), suffix);
     if (has_suffix) rest.size -= suffix.size;
-    if (rt_bytes_starts_with(rest, RT_BYTES_LITERAL("__")) || !is_of_clients(name, rest))
+    if (rt_bytes_starts_with(rest, RT_BYTES_LITERAL("__")) || !is_client_topic(name, rest))
         return BROKER_HALF_INVALID;
     if (target) *target = rest;
     return has_suffix ? BROKER_HALF_LETTERS : BROKER_HALF_STAGING;

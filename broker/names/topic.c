@@ -28,21 +28,21 @@ bool broker_label_is_valid(struct rt_bytes label) {
 }
 
 // "." and ".." have a meaning in paths of the metadata, so they are not names.
-static bool is_step(struct rt_bytes text) {
+static bool is_dot_segment(struct rt_bytes text) {
     return rt_bytes_equal(text, RT_BYTES_LITERAL(".")) ||
            rt_bytes_equal(text, RT_BYTES_LITERAL(".."));
 }
 
 bool broker_subscription_is_valid(struct rt_bytes name) {
-    return name.size > 0 && broker_label_is_valid(name) && !is_step(name);
+    return name.size > 0 && broker_label_is_valid(name) && !is_dot_segment(name);
 }
 
-static bool part_take(struct rt_bytes *rest, struct rt_bytes *part) {
+static bool segment_consume(struct rt_bytes *rest, struct rt_bytes *part) {
     const uint8_t *slash = rest->size ? memchr(rest->data, '/', rest->size) : NULL;
     if (!slash) return false;
     *part = RT_BYTES(rest->data, (size_t)(slash - rest->data));
     *rest = rt_bytes_skip(*rest, part->size + 1);
-    return is_plain(*part) && !is_step(*part);
+    return is_plain(*part) && !is_dot_segment(*part);
 }
 
 // Returns the number after `mark` at the end, or -1. Numbers with a leading zero do not count.
@@ -75,16 +75,17 @@ rt_err broker_name_parse(struct rt_bytes full, struct broker_name *name) {
     name->is_persistent = rt_bytes_starts_with(rest, rt_bytes_of(persistent));
     if (!name->is_persistent && !rt_bytes_starts_with(rest, rt_bytes_of(other))) return RT_EINVAL;
     rest = rt_bytes_skip(rest, strlen(name->is_persistent ? persistent : other));
-    if (!part_take(&rest, &name->tenant) || !part_take(&rest, &name->space)) return RT_EINVAL;
+    if (!segment_consume(&rest, &name->tenant) || !segment_consume(&rest, &name->space))
+        return RT_EINVAL;
     // A name of Pulsar's first version: so far `space` has only the cluster.
     if (rest.size && memchr(rest.data, '/', rest.size)) {
         struct rt_bytes space;
-        if (!part_take(&rest, &space)) return RT_EINVAL;
+        if (!segment_consume(&rest, &space)) return RT_EINVAL;
         name->space.size += 1 + space.size;
     }
     name->local = rest;
     name->partition = number_after(rest, partition_mark);
-    return rest.size && !is_step(rest) ? RT_OK : RT_EINVAL;
+    return rest.size && !is_dot_segment(rest) ? RT_OK : RT_EINVAL;
 }
 
 struct rt_bytes broker_namespace_cluster(struct rt_bytes space) {
@@ -112,7 +113,7 @@ bool broker_name_is_of_leader(const struct broker_name *topic) {
     return false;
 }
 
-static struct rt_bytes whole_local(const struct broker_name *topic) {
+static struct rt_bytes base_local_name(const struct broker_name *topic) {
     struct rt_bytes local = topic->local;
     if (topic->partition >= 0) {
         while (local.data[local.size - 1] != '-') local.size--;
@@ -123,7 +124,7 @@ static struct rt_bytes whole_local(const struct broker_name *topic) {
 
 bool broker_name_is_of_transactions(const struct broker_name *topic) {
     static const struct rt_bytes pending = RT_BYTES_LITERAL("__transaction_pending_ack");
-    struct rt_bytes local = whole_local(topic);
+    struct rt_bytes local = base_local_name(topic);
     bool is_pending = local.size >= pending.size &&
                       rt_bytes_equal(rt_bytes_skip(local, local.size - pending.size), pending);
     return is_pending ||
@@ -139,7 +140,7 @@ bool broker_name_is_system(const struct broker_name *topic) {
         RT_BYTES_LITERAL("__transaction_buffer_snapshot_segments"),
         RT_BYTES_LITERAL("__transaction_buffer_snapshot_indexes"),
         RT_BYTES_LITERAL(BROKER_SESSIONS_TOPIC)};
-    struct rt_bytes local = whole_local(topic);
+    struct rt_bytes local = base_local_name(topic);
     for (size_t i = 0; i < sizeof(locals) / sizeof(locals[0]); i++) {
         if (rt_bytes_equal(local, locals[i])) return true;
     }
@@ -205,7 +206,7 @@ bool broker_local_name_is_system(const char *tenant, const char *space, struct r
 // KAFKA'S NAMES
 
 // Returns where `mark` has its last character, if the local name ends in it and a number; else 0.
-static size_t sign_find(struct rt_bytes name, const char *mark) {
+static size_t partition_sign_find(struct rt_bytes name, const char *mark) {
     if (number_after(name, mark) < 0) return 0;
     size_t at = name.size - 1;
     while (name.data[at] >= '0' && name.data[at] <= '9') at--;
@@ -213,16 +214,16 @@ static size_t sign_find(struct rt_bytes name, const char *mark) {
 }
 
 void broker_kafka_name_escape(void *name, size_t size) {
-    const size_t at = sign_find(RT_BYTES(name, size), partition_mark);
+    const size_t at = partition_sign_find(RT_BYTES(name, size), partition_mark);
     if (at) ((uint8_t *)name)[at] = '=';
 }
 
 bool broker_kafka_name_is_escaped(struct rt_bytes name) {
-    return sign_find(name, escaped_mark) > 0;
+    return partition_sign_find(name, escaped_mark) > 0;
 }
 
 struct rt_bytes broker_kafka_name_of(struct rt_bytes name, struct rt_arena *arena) {
-    const size_t at = sign_find(name, escaped_mark);
+    const size_t at = partition_sign_find(name, escaped_mark);
     if (!at) return name;
     uint8_t *copy = rt_arena_alloc(arena, name.size);
     memcpy(copy, name.data, name.size);

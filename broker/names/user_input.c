@@ -18,7 +18,7 @@ static bool is_hidden(uint32_t code) {
 
 // Whether the character is allowed only inside a name. Common names of certificates have spaces,
 // and some scripts need the two joiners.
-static bool is_only_inner(uint32_t code) {
+static bool is_only_valid_inside(uint32_t code) {
     return code == ' ' || code == 0x3000 || code == 0x200c || code == 0x200d;
 }
 
@@ -31,7 +31,7 @@ rt_err broker_typed_name_check(const char *what, struct rt_bytes name, struct rt
         if (is_hidden(code))
             return rt_why_set(why, RT_EINVAL, "%s has the invisible character U+%04X; remove it",
                               what, (unsigned)code);
-        if (is_only_inner(code) && (at == 0 || at + size == name.size))
+        if (is_only_valid_inside(code) && (at == 0 || at + size == name.size))
             return rt_why_set(why, RT_EINVAL, "%s begins or ends with a blank; remove it", what);
     }
     return RT_OK;

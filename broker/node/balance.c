@@ -19,7 +19,7 @@ struct broker_balance {
 
 // SETTINGS. The fractions were checked when they were set.
 
-static double fraction(const char *text) {
+static double double_parse(const char *text) {
     return strtod(text, NULL);
 }
 
@@ -34,14 +34,14 @@ void broker_load_configure(const struct broker_config *config,
     settings->hold_ns = load->hold_min * MINUTE_NS;
     settings->holds_yield = settings->hold_ns <= broker_load_defaults.hold_ns;
     settings->unload_ms = load->unload_ms;
-    settings->weights[BROKER_LOAD_CPU] = fraction(load->weight_cpu);
-    settings->weights[BROKER_LOAD_DIRECT_MEMORY] = fraction(load->weight_direct_memory);
-    settings->weights[BROKER_LOAD_BANDWIDTH_IN] = fraction(load->weight_in);
-    settings->weights[BROKER_LOAD_BANDWIDTH_OUT] = fraction(load->weight_out);
+    settings->weights[BROKER_LOAD_CPU] = double_parse(load->weight_cpu);
+    settings->weights[BROKER_LOAD_DIRECT_MEMORY] = double_parse(load->weight_direct_memory);
+    settings->weights[BROKER_LOAD_BANDWIDTH_IN] = double_parse(load->weight_in);
+    settings->weights[BROKER_LOAD_BANDWIDTH_OUT] = double_parse(load->weight_out);
     settings->overloaded = (double)load->overloaded_percent / 100;
     settings->threshold = (double)load->threshold_percent / 100;
-    settings->history = fraction(load->history);
-    settings->bytes_min = fraction(load->mb_min) * MIB;
+    settings->history = double_parse(load->history);
+    settings->bytes_min = double_parse(load->mb_min) * MIB;
     settings->topics_max = (uint64_t)load->topics_max;
     settings->excluded = load->excluded;
     settings->store_ns = (load->store_min ? load->store_min : 1) * MINUTE_NS;
@@ -119,7 +119,7 @@ struct broker_balance *broker_balance_open(const struct broker_balance_options *
                                   .shards = options->shards,
                                   .shard_count = options->shard_count,
                                   .visit = shard_visit,
-                                  .gigabits = fraction(options->config->load.nic_gigabits)};
+                                  .gigabits = double_parse(options->config->load.nic_gigabits)};
     broker_measuring_open(&balance->measuring, options->loop);
     if (!options->peers) return balance;
     const struct broker_load_manager_options manager = {.owners = options->owners,
@@ -134,16 +134,16 @@ struct broker_load_manager *broker_balance_manager(const struct broker_balance *
     return balance->manager;
 }
 
-static void measuring_closed(struct rt_task *task) {
+static void on_measuring_closed(struct rt_task *task) {
     struct broker_balance *balance = rt_container_of(task, struct broker_balance, step);
     rt_defer(balance->options.loop, balance->closed);
     rt_free(balance->options.shards);
     rt_free(balance);
 }
 
-static void manager_closed(struct rt_task *task) {
+static void on_manager_closed(struct rt_task *task) {
     struct broker_balance *balance = rt_container_of(task, struct broker_balance, step);
-    rt_task_init(&balance->step, measuring_closed, "broker.measuring_closed");
+    rt_task_init(&balance->step, on_measuring_closed, "broker.measuring_closed");
     broker_measuring_close(&balance->measuring, &balance->step);
 }
 
@@ -151,8 +151,8 @@ void broker_balance_close(struct broker_balance *balance, struct rt_loop *loop,
                           struct rt_task *closed) {
     if (!balance) return rt_defer(loop, closed);
     balance->closed = closed;
-    rt_task_init(&balance->step, manager_closed, "broker.load_manager_closed");
-    if (!balance->manager) return manager_closed(&balance->step);
+    rt_task_init(&balance->step, on_manager_closed, "broker.load_manager_closed");
+    if (!balance->manager) return on_manager_closed(&balance->step);
     rt_list_each (node, &balance->outgoing)
         broker_peer_request_cancel(&rt_container_of(node, struct outgoing, link)->peer);
     broker_load_manager_close(balance->manager, &balance->step);

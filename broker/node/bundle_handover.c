@@ -32,7 +32,7 @@ struct round {
     struct visit visits[];
 };
 
-static void one_back(struct round *round) {
+static void shard_count_down(struct round *round) {
     struct broker_eviction *eviction = round->eviction;
     if (--round->left) return;
     rt_timer_cancel(&round->limit);
@@ -42,18 +42,18 @@ static void one_back(struct round *round) {
     if (eviction) eviction->done(eviction);
 }
 
-static void on_back(struct rt_task *task) {
-    one_back(rt_container_of(task, struct visit, back)->round);
+static void on_shard_evicted(struct rt_task *task) {
+    shard_count_down(rt_container_of(task, struct visit, back)->round);
 }
 
-static void part_closed(struct visit *visit) {
+static void closing_count_down(struct visit *visit) {
     if (--visit->open) return;
-    rt_task_init(&visit->back, on_back, "broker.evicted");
+    rt_task_init(&visit->back, on_shard_evicted, "broker.evicted");
     rt_post(visit->round->loop, &visit->back);
 }
 
 static void on_evicted(struct broker_bundle_closing *evicting) {
-    part_closed(rt_container_of(evicting, struct visit, evicting));
+    closing_count_down(rt_container_of(evicting, struct visit, evicting));
 }
 
 static void topics_close(struct visit *visit) {
@@ -68,7 +68,7 @@ static void topics_close(struct visit *visit) {
 static void on_coordinators_closed(struct txn_eviction *coordinators) {
     struct visit *visit = rt_container_of(coordinators, struct visit, coordinators);
     topics_close(visit);
-    part_closed(visit);
+    closing_count_down(visit);
 }
 
 static void evict(struct rt_task *task) {
@@ -84,21 +84,21 @@ static void evict(struct rt_task *task) {
 // the rest of the bundle from being opened elsewhere. Its clients are disconnected already. When
 // another broker opens it, the bookies refuse all that this broker may still write.
 
-static void on_named(struct rt_task *task) {
-    one_back(rt_container_of(task, struct visit, late)->round);
+static void on_open_logged(struct rt_task *task) {
+    shard_count_down(rt_container_of(task, struct visit, late)->round);
 }
 
-static void open_name(struct rt_task *task) {
+static void on_evict_overdue(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, late);
     visit->moves = false;  // clients cannot wait for a move that has ended
     topics_close(visit);   // a coordinator may be what hangs
-    broker_topics_name_open(visit->topics, &visit->evicting);
+    broker_topics_log_unclosed(visit->topics, &visit->evicting);
     broker_topics_refuse_waiting(visit->topics, &visit->evicting);
-    rt_task_init(&visit->late, on_named, "broker.open_named");
+    rt_task_init(&visit->late, on_open_logged, "broker.open_named");
     rt_post(visit->round->loop, &visit->late);
 }
 
-static void on_limit(struct rt_timer *timer) {
+static void on_timeout(struct rt_timer *timer) {
     struct round *round = rt_container_of(timer, struct round, limit);
     struct broker_eviction *eviction = round->eviction;
     char range[BROKER_RANGE_TEXT_SIZE];
@@ -110,7 +110,7 @@ static void on_limit(struct rt_timer *timer) {
     for (unsigned i = 0; i < round->count; i++) {
         struct visit *visit = &round->visits[i];
         round->left++;
-        rt_task_init(&visit->late, open_name, "broker.open_name");
+        rt_task_init(&visit->late, on_evict_overdue, "broker.open_name");
         rt_post(visit->topics->loop, &visit->late);
     }
     eviction->done(eviction);
@@ -127,7 +127,7 @@ void broker_shards_evict(struct rt_loop *loop, struct broker_topics *const *shar
     rt_buf_append(&round->space, eviction->space);
     round->has_urls = urls != NULL;
     if (urls) round->urls = broker_urls_copy(urls, &round->arena);
-    rt_timer_init(&round->limit, loop, on_limit, "broker.unload_limit");
+    rt_timer_init(&round->limit, loop, on_timeout, "broker.unload_limit");
     rt_timer_after(&round->limit, limit_ms * RT_NS_PER_MS);
     for (unsigned i = 0; i < count; i++) {
         struct visit *visit = &round->visits[i];

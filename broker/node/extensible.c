@@ -19,8 +19,8 @@ struct broker_extensible {
 };
 
 static void on_load(struct broker_unit_loads_owner *owner, const char *id, json_t *report) {
-    broker_owners_loaded(rt_container_of(owner, struct broker_extensible, owner)->owners, id,
-                         report);
+    broker_owners_apply_report(rt_container_of(owner, struct broker_extensible, owner)->owners, id,
+                               report);
 }
 
 static bool is_chosen(const struct broker_config *config) {
@@ -71,16 +71,16 @@ void broker_extensible_report(struct broker_extensible *extensible, struct rt_by
         broker_unit_loads_write(extensible->loads, id, report, extensible->settings);
 }
 
-static void channel_closed(struct rt_task *task) {
+static void on_channel_closed(struct rt_task *task) {
     struct broker_extensible *extensible = rt_container_of(task, struct broker_extensible, step);
     rt_defer(extensible->loop, extensible->closed);
 }
 
-static void loads_closed(struct rt_task *task) {
+static void on_loads_closed(struct rt_task *task) {
     struct broker_extensible *extensible = rt_container_of(task, struct broker_extensible, step);
     struct broker_unit_channel *channel = extensible->channel;
     extensible->channel = NULL;
-    rt_task_init(&extensible->step, channel_closed, "broker.extensible");
+    rt_task_init(&extensible->step, on_channel_closed, "broker.extensible");
     broker_unit_channel_close(channel, &extensible->step);
 }
 
@@ -90,7 +90,7 @@ void broker_extensible_close(struct broker_extensible *extensible, struct rt_loo
     struct broker_unit_loads *loads = extensible->loads;
     extensible->closed = closed;
     extensible->loads = NULL;
-    rt_task_init(&extensible->step, loads_closed, "broker.extensible");
+    rt_task_init(&extensible->step, on_loads_closed, "broker.extensible");
     broker_unit_loads_close(loads, &extensible->step);
 }
 

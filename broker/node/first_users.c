@@ -18,7 +18,7 @@ static void finish(struct broker_first_users *self, rt_err err) {
     self->done(self, err ? rt_why_prefix(&self->why, err, "geminga.firstUsersFile") : RT_OK);
 }
 
-static void on_marked(struct meta_record_op *op, rt_err err) {
+static void on_marker_written(struct meta_record_op *op, rt_err err) {
     struct broker_first_users *self = rt_container_of(op, struct broker_first_users, op);
     if (!err && self->has_kept)
         rt_log_warn("broker",
@@ -40,7 +40,7 @@ static void on_edited(struct broker_table_edit *edit, rt_err err) {
         if (item->err && item->err != RT_EEXIST)
             return finish(self, rt_why_set(&self->why, item->err, "%s", item->why));
     }
-    meta_record_create(self->records, &self->op, MARK_PATH, RT_BYTES("", 0), on_marked);
+    meta_record_create(self->records, &self->op, MARK_PATH, RT_BYTES("", 0), on_marker_written);
 }
 
 // Brokers that start together find the user that the fastest one has added.
@@ -92,7 +92,7 @@ static rt_err file_read(struct broker_first_users *self) {
     return err;
 }
 
-static void on_mark(struct meta_record_op *op, rt_err err) {
+static void on_marker_read(struct meta_record_op *op, rt_err err) {
     struct broker_first_users *self = rt_container_of(op, struct broker_first_users, op);
     if (!err || self->is_canceled) return finish(self, RT_OK);
     if (err != RT_ENOTFOUND)
@@ -105,7 +105,7 @@ static void on_mark(struct meta_record_op *op, rt_err err) {
 // The read syncs, so that a metadata server that is behind does not hide the mark.
 void broker_first_users_begin(struct broker_first_users *users) {
     users->is_busy = true;
-    meta_record_follow(users->records, &users->op, MARK_PATH, &users->arena, NULL, on_mark);
+    meta_record_follow(users->records, &users->op, MARK_PATH, &users->arena, NULL, on_marker_read);
 }
 
 bool broker_first_users_cancel(struct broker_first_users *users) {

@@ -24,9 +24,9 @@ static const struct {
     {"/admin/clusters/%s", "{}"},
 };
 
-static void next(struct broker_founding *founding);
+static void record_create(struct broker_founding *founding);
 
-static void end(struct broker_founding *founding, rt_err err, const char *what) {
+static void founding_end(struct broker_founding *founding, rt_err err, const char *what) {
     founding->is_busy = false;
     rt_arena_fini(&founding->arena);
     founding->done(founding, err, what);
@@ -35,20 +35,22 @@ static void end(struct broker_founding *founding, rt_err err, const char *what) 
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     if (err == RT_ENOTFOUND)
-        return end(founding, err,
-                   "create the path of metadataStoreUrl or configurationMetadataStoreUrl with "
-                   "'geminga zk create PATH'; writing the metadata of the cluster");
-    if (err && err != RT_EEXIST) return end(founding, err, "writing the metadata of the cluster");
+        return founding_end(
+            founding, err,
+            "create the path of metadataStoreUrl or configurationMetadataStoreUrl with "
+            "'geminga zk create PATH'; writing the metadata of the cluster");
+    if (err && err != RT_EEXIST)
+        return founding_end(founding, err, "writing the metadata of the cluster");
     founding->count++;
-    next(founding);
+    record_create(founding);
 }
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"  // the formats are in the table above
-static void next(struct broker_founding *founding) {
+static void record_create(struct broker_founding *founding) {
     char path[PATH_SIZE];
     struct rt_buf value = {0};
-    if (founding->count == RECORDS) return end(founding, RT_OK, NULL);
+    if (founding->count == RECORDS) return founding_end(founding, RT_OK, NULL);
     snprintf(path, sizeof(path), founded[founding->count].path, founding->config->cluster);
     rt_buf_print(&value, founded[founding->count].value, founding->config->cluster);
     meta_record_create(founding->records, &founding->op, rt_bytes_of(path), rt_buf_bytes(&value),
@@ -58,12 +60,12 @@ static void next(struct broker_founding *founding) {
 #pragma GCC diagnostic pop
 
 // Warns of changed defaults after an error, since the cluster may then be an upgraded one.
-static void on_release(struct meta_record_op *op, rt_err err) {
+static void on_release_read(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     const char *line = (const char *)founding->config->process.changed_defaults->data;
     for (; err && *line; line = strchr(line, '\n') + 1)
         rt_log_warn("config", "%.*s", (int)strcspn(line, "\n"), line);
-    end(founding, RT_OK, NULL);
+    founding_end(founding, RT_OK, NULL);
 }
 
 // The cluster's own record is written last. If it exists, all others were written before, and those
@@ -71,17 +73,17 @@ static void on_release(struct meta_record_op *op, rt_err err) {
 static void on_cluster(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     if (err && err != RT_ENOTFOUND)
-        return end(founding, err, "reading the metadata of the cluster");
+        return founding_end(founding, err, "reading the metadata of the cluster");
     const struct rt_buf *changes = founding->config->process.changed_defaults;
-    if (err) return next(founding);
-    if (!changes || !changes->size) return end(founding, RT_OK, NULL);
-    meta_record_stat(founding->records, op, RT_BYTES_LITERAL(RELEASE_PATH), on_release);
+    if (err) return record_create(founding);
+    if (!changes || !changes->size) return founding_end(founding, RT_OK, NULL);
+    meta_record_stat(founding->records, op, RT_BYTES_LITERAL(RELEASE_PATH), on_release_read);
 }
 
 static void on_guarded(struct broker_store_guard *guard, rt_err err) {
     struct broker_founding *founding = rt_container_of(guard, struct broker_founding, guard);
     founding->is_guarded = true;
-    if (err) return end(founding, err, guard->why.text);
+    if (err) return founding_end(founding, err, guard->why.text);
     const char *path =
         rt_arena_print(&founding->arena, "/admin/clusters/%s", founding->config->cluster);
     meta_record_read(founding->records, &founding->op, rt_bytes_of(path), &founding->arena, NULL,

@@ -79,7 +79,7 @@ static void row_divide(struct row *row, const struct sum *sum, unsigned count) {
     }
 }
 
-static bool divide(struct broker_group_shares *self) {
+static bool limits_divide(struct broker_group_shares *self) {
     struct sum *sums = sums_of(self), *sum, *next;
     bool has_groups = sums != NULL;
     for (unsigned i = 0; i < self->count; i++) {
@@ -98,10 +98,10 @@ static bool divide(struct broker_group_shares *self) {
 
 // VISITING
 
-static void on_back(struct rt_task *task) {
+static void on_shard_done(struct rt_task *task) {
     struct broker_group_shares *self = rt_container_of(task, struct visit, back)->all;
     if (--self->away || self->is_stopped) return;
-    rt_timer_after(&self->timer, (divide(self) ? ROUND_MS : IDLE_ROUND_MS) * RT_NS_PER_MS);
+    rt_timer_after(&self->timer, (limits_divide(self) ? ROUND_MS : IDLE_ROUND_MS) * RT_NS_PER_MS);
 }
 
 // A limit that has changed meanwhile is divided in the next round.
@@ -125,7 +125,7 @@ static void row_fill(struct row *row, struct broker_group *group) {
     }
 }
 
-static void on_there(struct rt_task *task) {
+static void on_shard_visit(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, there);
     const struct broker_topics *topics = &visit->shard->topics;
     size_t count = 0;
@@ -138,16 +138,16 @@ static void on_there(struct rt_task *task) {
     visit->rows = rt_alloc_zero(count + 1, sizeof(*visit->rows));
     for (struct broker_group *at = NULL; (at = broker_group_next(topics, at));)
         row_fill(&visit->rows[visit->count++], at);
-    rt_task_init(&visit->back, on_back, "broker.group_shares");
+    rt_task_init(&visit->back, on_shard_done, "broker.group_shares");
     rt_post(visit->all->loop, &visit->back);
 }
 
-static void fire(struct rt_timer *timer) {
+static void round_fire(struct rt_timer *timer) {
     struct broker_group_shares *self = rt_container_of(timer, struct broker_group_shares, timer);
     self->away = self->count;
     for (unsigned i = 0; i < self->count; i++) {
         struct visit *visit = &self->visits[i];
-        rt_task_init(&visit->there, on_there, "broker.group_share");
+        rt_task_init(&visit->there, on_shard_visit, "broker.group_share");
         rt_post(visit->shard->loop, &visit->there);
     }
 }
@@ -160,7 +160,7 @@ struct broker_group_shares *broker_group_shares_open(struct broker_shard *const 
     self->count = count;
     for (unsigned i = 0; i < count; i++)
         self->visits[i] = (struct visit){.all = self, .shard = shards[i]};
-    rt_timer_init(&self->timer, self->loop, fire, "broker.group_shares");
+    rt_timer_init(&self->timer, self->loop, round_fire, "broker.group_shares");
     rt_timer_after(&self->timer, ROUND_MS * RT_NS_PER_MS);
     return self;
 }

@@ -74,16 +74,17 @@ rt_err node_listeners_listen(struct node_listeners *listeners, struct rt_why *wh
 
 // CLOSING
 
-static void step_finish(struct node_listeners *listeners) {
+static void busy_count_down(struct node_listeners *listeners) {
     if (--listeners->busy == 0) rt_defer(listeners->gate.loop, listeners->done);
 }
 
 static void on_listener_done(struct rt_task *task) {
-    step_finish(rt_container_of(task, struct node_listener, done)->all);
+    busy_count_down(rt_container_of(task, struct node_listener, done)->all);
 }
 
 // Runs `drain` or `close` of all listeners at the same time.
-static void step_run(struct node_listeners *listeners, bool closes, struct rt_task *done) {
+static void all_drain_or_close(struct node_listeners *listeners, bool closes,
+                               struct rt_task *done) {
     listeners->done = done;
     listeners->busy = 1;
     for (unsigned i = 0; i < listeners->count; i++) {
@@ -94,15 +95,15 @@ static void step_run(struct node_listeners *listeners, bool closes, struct rt_ta
         rt_task_init(&item->done, on_listener_done, "broker.listener_step");
         (closes ? kind->close : kind->drain)(&item->listener, &item->done);
     }
-    step_finish(listeners);
+    busy_count_down(listeners);
 }
 
 void node_listeners_drain(struct node_listeners *listeners, struct rt_task *drained) {
-    step_run(listeners, false, drained);
+    all_drain_or_close(listeners, false, drained);
 }
 
 void node_listeners_close(struct node_listeners *listeners, struct rt_task *closed) {
-    step_run(listeners, true, closed);
+    all_drain_or_close(listeners, true, closed);
 }
 
 static void walk_continue(struct rt_task *task) {

@@ -5,7 +5,7 @@
 #include "broker/config/config.h"
 #include "runtime/json/json.h"
 
-static void end(struct broker_manager_guard *guard, rt_err err, const char *problem) {
+static void guard_end(struct broker_manager_guard *guard, rt_err err, const char *problem) {
     struct rt_arena names = guard->names, record = guard->record;  // `problem` is in one of them
     guard->names = guard->record = (struct rt_arena){0};
     guard->is_busy = false;
@@ -14,7 +14,7 @@ static void end(struct broker_manager_guard *guard, rt_err err, const char *prob
     rt_arena_fini(&record);
 }
 
-static void next(struct broker_manager_guard *guard);
+static void broker_read(struct broker_manager_guard *guard);
 
 const char *broker_manager_problem(struct rt_arena *arena, struct rt_bytes id, const char *manager,
                                    bool is_extensible) {
@@ -37,20 +37,20 @@ static const char *problem_of(struct broker_manager_guard *guard, const char *ma
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_manager_guard *guard = rt_container_of(op, struct broker_manager_guard, op);
     json_t *value = NULL;
-    if (err && err != RT_ENOTFOUND) return end(guard, err, NULL);
-    if (err || rt_json_parse(op->data, &value, NULL)) return next(guard);
+    if (err && err != RT_ENOTFOUND) return guard_end(guard, err, NULL);
+    if (err || rt_json_parse(op->data, &value, NULL)) return broker_read(guard);
     const char *manager = json_string_value(json_object_get(value, "loadManagerClassName"));
     const char *problem = manager ? problem_of(guard, manager) : NULL;
     json_decref(value);
-    if (problem) return end(guard, RT_OK, problem);
-    next(guard);
+    if (problem) return guard_end(guard, RT_OK, problem);
+    broker_read(guard);
 }
 
-static void next(struct broker_manager_guard *guard) {
+static void broker_read(struct broker_manager_guard *guard) {
     if (guard->at < guard->count &&
         rt_bytes_equal(guard->ids[guard->at], rt_bytes_of(guard->own_id)))
         guard->at++;
-    if (guard->at == guard->count) return end(guard, RT_OK, NULL);
+    if (guard->at == guard->count) return guard_end(guard, RT_OK, NULL);
     const struct rt_bytes id = guard->ids[guard->at++];
     rt_arena_clear(&guard->record);
     const char *path = rt_arena_print(&guard->record, "/loadbalance/brokers/%.*s", (int)id.size,
@@ -60,10 +60,10 @@ static void next(struct broker_manager_guard *guard) {
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_manager_guard *guard = rt_container_of(op, struct broker_manager_guard, op);
-    if (err && err != RT_ENOTFOUND) return end(guard, err, NULL);
+    if (err && err != RT_ENOTFOUND) return guard_end(guard, err, NULL);
     guard->ids = op->names;
     guard->count = err ? 0 : op->name_count;
-    next(guard);
+    broker_read(guard);
 }
 
 void broker_manager_guard_begin(struct broker_manager_guard *guard) {

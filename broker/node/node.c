@@ -75,14 +75,14 @@ static void shard_serve(struct rt_task *task) {
         part->err = broker_shard_open(shard, part->loop, node->config, service.index, service.count,
                                       &part->why);
     if (part->err) return part_done(part);
-    if (node->has_kafka_transactions) broker_shard_transact(shard, service.index);
+    if (node->has_kafka_transactions) broker_shard_start_txns(shard, service.index);
     shard->topics.planted_bugs = node->options.planted_bugs;
     shard->topics.owners = node->owners;
     broker_recovery_set(&shard->topics, node->recovery.record);
     former_standby_set(&shard->topics, &node->former_standby);
-    bookies_locate(shard->storage.access.bookies, &shard->storage.access.racks.topology,
-                   node->host);
-    broker_shard_collect(shard, service.index);
+    bookies_set_topology(shard->storage.access.bookies, &shard->storage.access.racks.topology,
+                         node->host);
+    broker_shard_start_upkeep(shard, service.index);
     broker_shadow_access_start(&shard->topics, node->auth);
     queue_staging_topics_watch(&shard->topics, service.index, service.count);
     shard->topics.policies = broker_policy_events_of(node->policy_events);

@@ -19,8 +19,8 @@ struct broker_topics **node_shards(struct broker_node *node) {
 }
 
 // With an ownership table, clients can wait at the broker that is to have the bundle.
-static bool next_owner(struct broker_node *node, const struct broker_eviction *eviction,
-                       struct rt_arena *arena, struct broker_urls *urls) {
+static bool next_owner_find(struct broker_node *node, const struct broker_eviction *eviction,
+                            struct rt_arena *arena, struct broker_urls *urls) {
     const struct broker_units *units = broker_extensible_units(node->extensible);
     char range[BROKER_RANGE_TEXT_SIZE];
     if (!units || !eviction->moves) return false;
@@ -33,13 +33,13 @@ static bool next_owner(struct broker_node *node, const struct broker_eviction *e
     return peer && broker_urls_read_sole(peer->record, arena, urls);
 }
 
-static void evict(struct broker_owners *owners, struct broker_eviction *eviction) {
+static void on_evict(struct broker_owners *owners, struct broker_eviction *eviction) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     struct broker_topics **shards = node_shards(node);
     struct rt_arena arena = {0};
     struct broker_urls urls;
-    bool is_known = next_owner(node, eviction, &arena, &urls);
+    bool is_known = next_owner_find(node, eviction, &arena, &urls);
     uint64_t limit_ms =
         broker_reach_problem(node->services[0]) ? ASIDE_UNLOAD_MS : node->load_settings.unload_ms;
     broker_shards_evict(node->loop, shards, node->part_count, eviction, limit_ms,
@@ -48,8 +48,8 @@ static void evict(struct broker_owners *owners, struct broker_eviction *eviction
     rt_free(shards);
 }
 
-static void gained(struct broker_owners *owners, struct rt_bytes space,
-                   const struct broker_range *range) {
+static void on_bundle_gained(struct broker_owners *owners, struct rt_bytes space,
+                             const struct broker_range *range) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     struct broker_topics **shards = node_shards(node);
@@ -57,21 +57,21 @@ static void gained(struct broker_owners *owners, struct rt_bytes space,
     rt_free(shards);
 }
 
-static void departed(struct broker_owners *owners, const struct broker_eviction *eviction,
-                     const struct broker_urls *urls) {
+static void on_bundle_departed(struct broker_owners *owners, const struct broker_eviction *eviction,
+                               const struct broker_urls *urls) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     for (unsigned i = 0; i < node->part_count; i++)
         broker_departure_end(&node->parts[i].shard.topics, eviction->space, &eviction->range, urls);
 }
 
-static void reported(struct broker_owners *owners, struct rt_bytes report) {
+static void on_load_reported(struct broker_owners *owners, struct rt_bytes report) {
     broker_extensible_report(
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner)->extensible,
         report);
 }
 
-static void conflicts(struct broker_owners *owners, const char *id, const char *manager) {
+static void on_manager_conflict(struct broker_owners *owners, const char *id, const char *manager) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     struct rt_arena arena = {0};
@@ -87,21 +87,21 @@ struct mix_notice {
     bool is_mixed, has_apache;
 };
 
-static void mix_notice_run(struct rt_task *task) {
+static void mix_notice_apply(struct rt_task *task) {
     struct mix_notice *notice = rt_container_of(task, struct mix_notice, task);
     notice->shard->storage.context.avoids_mirrors = notice->is_mixed;
     notice->shard->storage.context.has_apache_brokers = notice->has_apache;
     rt_free(notice);
 }
 
-static void mixed(struct broker_owners *owners, bool is_mixed, bool has_apache) {
+static void on_mix_changed(struct broker_owners *owners, bool is_mixed, bool has_apache) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     for (unsigned i = 0; i < node->part_count; i++) {
         struct mix_notice *notice = RT_NEW(struct mix_notice);
         *notice = (struct mix_notice){
             .shard = &node->parts[i].shard, .is_mixed = is_mixed, .has_apache = has_apache};
-        rt_task_init(&notice->task, mix_notice_run, "broker.mixed");
+        rt_task_init(&notice->task, mix_notice_apply, "broker.mixed");
         rt_post(notice->shard->loop, &notice->task);
     }
 }
@@ -133,17 +133,17 @@ void node_owners_open(struct broker_node *node) {
                                                   .cluster = node->config->cluster,
                                                   .uses_domains = node->config->load.uses_domains,
                                                   .settings = &node->load_settings,
-                                                  .evict = evict,
-                                                  .gained = gained,
-                                                  .conflicts = conflicts,
-                                                  .mixed = mixed,
+                                                  .evict = on_evict,
+                                                  .gained = on_bundle_gained,
+                                                  .conflicts = on_manager_conflict,
+                                                  .mixed = on_mix_changed,
                                                   .owner = &node->owner};
     node->owner.name = "broker";
     node->parts[0].shard.reconfigured = on_reconfigured;
     on_reconfigured(&node->parts[0].shard);
     node->owners = broker_owners_new(node->loop, &options);
-    const struct broker_owners_table table = {broker_extensible_units(node->extensible), departed,
-                                              reported};
+    const struct broker_owners_table table = {broker_extensible_units(node->extensible),
+                                              on_bundle_departed, on_load_reported};
     if (table.units) broker_owners_use_table(node->owners, &table);
 }
 

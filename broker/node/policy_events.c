@@ -32,11 +32,11 @@ struct news {
     char topic[];
 };
 
-static void news_arrive(struct rt_task *task) {
+static void on_change_arrived(struct rt_task *task) {
     struct news *news = rt_container_of(task, struct news, task);
     struct broker_name name;
     if (!broker_name_parse(rt_bytes_of(news->topic), &name))
-        broker_topics_overridden(news->topics, &name);
+        broker_topics_reload_overrides(news->topics, &name);
     rt_free(news);
 }
 
@@ -47,7 +47,7 @@ static void on_changed(struct topic_policies_owner *owner, const struct broker_n
         struct news *news = rt_alloc_zero(1, sizeof(*news) + topic->full.size + 1);
         memcpy(news->topic, topic->full.data, topic->full.size);
         news->topics = events->topics[i];
-        rt_task_init(&news->task, news_arrive, "broker.policy_news");
+        rt_task_init(&news->task, on_change_arrived, "broker.policy_news");
         rt_post(news->topics->loop, &news->task);
     }
 }
@@ -120,16 +120,16 @@ void broker_policy_events_start(struct broker_policy_events *events, const char 
 
 // CLOSING
 
-static void part_closed(struct broker_policy_events *events) {
+static void closing_count_down(struct broker_policy_events *events) {
     if (--events->open == 0) rt_defer(events->loop, events->closed);
 }
 
 static void on_migration_closed(struct rt_task *task) {
-    part_closed(rt_container_of(task, struct broker_policy_events, migration_closed));
+    closing_count_down(rt_container_of(task, struct broker_policy_events, migration_closed));
 }
 
 static void on_policies_closed(struct rt_task *task) {
-    part_closed(rt_container_of(task, struct broker_policy_events, policies_closed));
+    closing_count_down(rt_container_of(task, struct broker_policy_events, policies_closed));
 }
 
 void broker_policy_events_close(struct broker_policy_events *events, struct rt_loop *loop,

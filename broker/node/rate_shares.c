@@ -32,7 +32,7 @@ int64_t broker_rate_share(int64_t limit, uint64_t used, uint64_t all_used, unsig
 }
 
 // The limits of the whole broker.
-static struct broker_rate_limit whole(const struct broker_config *config, unsigned kind) {
+static struct broker_rate_limit broker_limit_of(const struct broker_config *config, unsigned kind) {
     if (kind == PUBLISHING)
         return (struct broker_rate_limit){.messages = config->broker_publish_messages,
                                           .bytes = config->broker_publish_bytes};
@@ -56,14 +56,14 @@ static struct broker_rate_limit share_of(const struct broker_rate_limit *limit,
 void broker_rate_shares_begin(struct broker_shard *shard) {
     for (unsigned kind = 0; kind < KINDS; kind++) {
         struct broker_shared_rate *rate = rate_of(&shard->topics, kind);
-        rate->whole = whole(&shard->config, kind);
+        rate->whole = broker_limit_of(&shard->config, kind);
         rate->share = share_of(&rate->whole, &(struct broker_stored){0}, 0, 0, shard->count);
     }
 }
 
 static void shares_compute(struct broker_rate_shares *self) {
     for (unsigned kind = 0; kind < KINDS; kind++) {
-        struct broker_rate_limit limit = whole(&self->visits[0].shard->config, kind);
+        struct broker_rate_limit limit = broker_limit_of(&self->visits[0].shard->config, kind);
         uint64_t messages = 0, bytes = 0;
         for (unsigned i = 0; i < self->count; i++) {
             messages += self->visits[i].used[kind].messages;
@@ -76,14 +76,14 @@ static void shares_compute(struct broker_rate_shares *self) {
     }
 }
 
-static void on_back(struct rt_task *task) {
+static void on_shard_done(struct rt_task *task) {
     struct broker_rate_shares *self = rt_container_of(task, struct visit, back)->shares;
     if (--self->away || self->is_stopped) return;
     shares_compute(self);
     rt_timer_after(&self->timer, ROUND_MS * RT_NS_PER_MS);
 }
 
-static void on_there(struct rt_task *task) {
+static void on_shard_visit(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, there);
     for (unsigned kind = 0; kind < KINDS; kind++) {
         struct broker_shared_rate *rate = rate_of(&visit->shard->topics, kind);
@@ -93,7 +93,7 @@ static void on_there(struct rt_task *task) {
         visit->used[kind] = rate->used;
         rate->used = (struct broker_stored){0};
     }
-    rt_task_init(&visit->back, on_back, "broker.rate_shares");
+    rt_task_init(&visit->back, on_shard_done, "broker.rate_shares");
     rt_post(visit->shares->loop, &visit->back);
 }
 
@@ -102,11 +102,11 @@ static bool is_limited(const struct broker_rate_limit *limit) {
 }
 
 // While there is no limit, nothing is posted to the other loops.
-static void fire(struct rt_timer *timer) {
+static void round_fire(struct rt_timer *timer) {
     struct broker_rate_shares *self = rt_container_of(timer, struct broker_rate_shares, timer);
     bool has_limit = false, had_limit = false;
     for (unsigned kind = 0; kind < KINDS; kind++) {
-        struct broker_rate_limit limit = whole(&self->visits[0].shard->config, kind);
+        struct broker_rate_limit limit = broker_limit_of(&self->visits[0].shard->config, kind);
         has_limit |= is_limited(&limit);
         had_limit |= is_limited(&self->visits[0].next[kind]);
     }
@@ -115,7 +115,7 @@ static void fire(struct rt_timer *timer) {
     self->away = self->count;
     for (unsigned i = 0; i < self->count; i++) {
         struct visit *visit = &self->visits[i];
-        rt_task_init(&visit->there, on_there, "broker.rate_share");
+        rt_task_init(&visit->there, on_shard_visit, "broker.rate_share");
         rt_post(visit->shard->loop, &visit->there);
     }
 }
@@ -131,7 +131,7 @@ struct broker_rate_shares *broker_rate_shares_open(struct broker_shard *const *s
             .shares = self,
             .shard = shards[i],
             .next = {shards[i]->topics.publishing.share, shards[i]->topics.dispatching.share}};
-    rt_timer_init(&self->timer, self->loop, fire, "broker.rate_shares");
+    rt_timer_init(&self->timer, self->loop, round_fire, "broker.rate_shares");
     rt_timer_after(&self->timer, ROUND_MS * RT_NS_PER_MS);
     return self;
 }

@@ -11,7 +11,7 @@ static void path_visit_next(struct broker_scalable_guard *guard);
 
 // Waits for the watch to end: that of a session that is ending cannot be cancelled, and is still
 // called.
-static void guard_maybe_closed(struct broker_scalable_guard *guard) {
+static void guard_close_if_done(struct broker_scalable_guard *guard) {
     const struct rt_list *registrations = &guard->watch.registrations;
     if (guard->is_busy) return;
     meta_records_unwatch(guard->records, &guard->watch);
@@ -25,7 +25,7 @@ static void search_end(struct broker_scalable_guard *guard, bool repeats) {
     guard->is_busy = false;
     rt_arena_fini(&guard->arena);
     rt_buf_fini(&guard->waiting);
-    if (guard->closed) return guard_maybe_closed(guard);
+    if (guard->closed) return guard_close_if_done(guard);
     if (guard->is_over || (!repeats && !guard->has_changed)) return;
     rt_timer_backoff(&guard->again, RT_RETRY_LONG, guard->has_changed ? 0 : 1);
 }
@@ -147,5 +147,5 @@ void broker_scalable_guard_close(struct broker_scalable_guard *guard, struct rt_
     guard->closed = closed;
     rt_timer_cancel(&guard->again);
     if (guard->is_busy) meta_record_cancel(&guard->op);
-    guard_maybe_closed(guard);
+    guard_close_if_done(guard);
 }

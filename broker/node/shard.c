@@ -40,7 +40,7 @@ static void topics_configure(struct broker_shard *shard) {
     shard->storage.context.assumed_frame_size = (size_t)config->bookie_frame_size;
     shard->storage.context.awaits_absent = !config->skips_lost;
     const struct offload_places places = broker_config_offload_places(config);
-    offload_storage_guard(shard->storage.offload, &places);
+    offload_storage_set_places(shard->storage.offload, &places);
     logs->prefers_bookies = true;  // until a topic is loaded; then its offload settings decide
     shard->topics.waiting_max = (uint64_t)config->waiting_max;
     shard->topics.consumer_waiting_max = (uint64_t)config->consumer_waiting_max;
@@ -49,11 +49,11 @@ static void topics_configure(struct broker_shard *shard) {
     broker_keeping_configure(
         &shard->topics, (struct broker_keeping_rules){config->keeps_deleted_s * 1000,
                                                       &amqp_queue_records, broker_topics_auth});
-    broker_upkeep_pace(&shard->topics, &paces);
-    broker_pressure_limit(&shard->topics, (unsigned)config->offload.disk_percent);
+    broker_upkeep_set_intervals(&shard->topics, &paces);
+    broker_pressure_set_limit(&shard->topics, (unsigned)config->offload.disk_percent);
     if (config->offload.driver && *config->offload.driver) broker_pressure_watch(&shard->topics);
-    broker_compaction_pace(&shard->topics, config->compaction_check_s,
-                           (size_t)config->compaction_key_bytes / shard->count);
+    broker_compaction_configure(&shard->topics, config->compaction_check_s,
+                                (size_t)config->compaction_key_bytes / shard->count);
     broker_replication_configure(&shard->topics, config);
     logs->recipe.shape = (struct ledger_shape){
         (unsigned)config->ensemble, (unsigned)config->write_quorum, (unsigned)config->ack_quorum};
@@ -102,7 +102,7 @@ static void on_dynamic(struct broker_dynamic *dynamic) {
                          json_incref(dynamic->former_stores));
     topics_configure(shard);
     broker_namespaces_rebase(&shard->topics.spaces);
-    broker_purges_hurry(&shard->topics);
+    broker_purges_trigger(&shard->topics);
     if (shard->reconfigured) shard->reconfigured(shard);
 }
 
@@ -160,7 +160,7 @@ static rt_err storage_open(struct broker_shard *shard, const struct broker_confi
     return err;
 }
 
-void broker_shard_transact(struct broker_shard *shard, unsigned index) {
+void broker_shard_start_txns(struct broker_shard *shard, unsigned index) {
     const struct txn_coordinators_options coordinators = {.topics = &shard->topics,
                                                           .config = &shard->config,
                                                           .shard = index,
@@ -202,33 +202,33 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     offload_configure(shard, index);
     broker_topics_init(&shard->topics, &shard->storage, broker_parts);
     topics_configure(shard);
-    if (shard->config.transacts) broker_shard_transact(shard, index);
+    if (shard->config.transacts) broker_shard_start_txns(shard, index);
     shard->is_open = true;
     return RT_OK;
 }
 
 // ORPHANS
 
-static bool shard_leads(const struct broker_shard *shard) {
+static bool shard_is_leader(const struct broker_shard *shard) {
     return !shard->topics.owners || broker_peers_lead(broker_owners_peers(shard->topics.owners));
 }
 
-static bool orphans_lead(struct broker_orphans *orphans) {
-    return shard_leads(rt_container_of(orphans, struct broker_shard, orphans));
+static bool orphans_is_leader(struct broker_orphans *orphans) {
+    return shard_is_leader(rt_container_of(orphans, struct broker_shard, orphans));
 }
 
-static bool refill_leads(struct backup_refill *refill) {
-    return shard_leads(rt_container_of(refill, struct broker_shard, refill));
+static bool refill_is_leader(struct backup_refill *refill) {
+    return shard_is_leader(rt_container_of(refill, struct broker_shard, refill));
 }
 
-void broker_shard_collect(struct broker_shard *shard, unsigned index) {
+void broker_shard_start_upkeep(struct broker_shard *shard, unsigned index) {
     const struct broker_config *config = &shard->config;
     shard->orphans =
         (struct broker_orphans){.context = &shard->storage.context,
                                 .interval_ms = index ? 0 : config->orphan_sweep_s * 1000,
                                 .are_remote = config->locations.ledger_servers != NULL,
                                 .deletes_remote = config->sweeps_remote_ledgers,
-                                .leads = orphans_lead};
+                                .leads = orphans_is_leader};
     broker_orphans_open(&shard->orphans);
     if (!index) broker_purges_start(&shard->topics);
     shard->refill =
@@ -237,44 +237,44 @@ void broker_shard_collect(struct broker_shard *shard, unsigned index) {
                                .bytes_per_s = (uint64_t)config->backup.restore_bytes_per_s,
                                .disk_percent = (unsigned)config->backup.restore_disk_percent,
                                .login = backup_login_of(shard),
-                               .leads = refill_leads};
+                               .leads = refill_is_leader};
     if (!index) backup_refill_open(&shard->refill);
 }
 
 // CLOSING
 
-static void coordinators_closed(struct rt_task *task) {
+static void on_coordinators_closed(struct rt_task *task) {
     struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
     broker_topics_close(&shard->topics, shard->closed);
 }
 
-static void dynamic_closed(struct rt_task *task) {
+static void on_dynamic_closed(struct rt_task *task) {
     struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
-    if (!shard->topics.coordinators) return coordinators_closed(task);
-    rt_task_init(&shard->step, coordinators_closed, "broker.shard_coordinators");
+    if (!shard->topics.coordinators) return on_coordinators_closed(task);
+    rt_task_init(&shard->step, on_coordinators_closed, "broker.shard_coordinators");
     txn_coordinators_close(shard->topics.coordinators, &shard->step);
 }
 
-static void orphans_closed(struct rt_task *task) {
+static void on_orphans_closed(struct rt_task *task) {
     struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
-    rt_task_init(&shard->step, dynamic_closed, "broker.shard_leaving");
+    rt_task_init(&shard->step, on_dynamic_closed, "broker.shard_leaving");
     broker_dynamic_close(&shard->dynamic, &shard->step);
 }
 
-static void refill_closed(struct rt_task *task) {
+static void on_refill_closed(struct rt_task *task) {
     struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
-    rt_task_init(&shard->step, orphans_closed, "broker.shard_orphans_closed");
+    rt_task_init(&shard->step, on_orphans_closed, "broker.shard_orphans_closed");
     broker_orphans_close(&shard->orphans, shard->loop, &shard->step);
 }
 
 void broker_shard_leave(struct broker_shard *shard, struct rt_task *left) {
     if (!shard->is_open) return rt_defer(shard->loop, left);
     shard->closed = left;
-    rt_task_init(&shard->step, refill_closed, "broker.shard_refill_closed");
+    rt_task_init(&shard->step, on_refill_closed, "broker.shard_refill_closed");
     backup_refill_close(&shard->refill, shard->loop, &shard->step);
 }
 
-static void storage_closed(struct rt_task *task) {
+static void on_storage_closed(struct rt_task *task) {
     struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
     securities_free(shard);
     rt_config_fini(&broker_options, &shard->config);
@@ -285,7 +285,7 @@ void broker_shard_close(struct broker_shard *shard, struct rt_task *closed) {
     if (!shard->is_open) return rt_defer(shard->loop, closed);
     shard->closed = closed;
     broker_role_guard_stop(&shard->role_guard);
-    rt_task_init(&shard->step, storage_closed, "broker.shard_storage_closed");
+    rt_task_init(&shard->step, on_storage_closed, "broker.shard_storage_closed");
     broker_storage_close(&shard->storage, &shard->step);
 }
 

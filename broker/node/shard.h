@@ -44,10 +44,10 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
                          const struct broker_config *config, unsigned index, unsigned shard_count,
                          struct rt_why *why);
 // Turns transactions on, whatever the configuration says. No topic has been loaded yet.
-void broker_shard_transact(struct broker_shard *shard, unsigned index);
+void broker_shard_start_txns(struct broker_shard *shard, unsigned index);
 // Opens the shard's collector of orphans, once the topics have their owners. Only the first shard
 // sweeps, and copies the ledgers of a restored cluster from its backup.
-void broker_shard_collect(struct broker_shard *shard, unsigned index);
+void broker_shard_start_upkeep(struct broker_shard *shard, unsigned index);
 // Closing has two steps, also for a shard that was never opened: broker_shard_leave closes the
 // topics and tells their clients to look them up again; broker_shard_close closes everything else.
 void broker_shard_leave(struct broker_shard *shard, struct rt_task *left);

@@ -28,7 +28,7 @@ static void record_read(struct broker_store_guard *guard, const char *path,
 
 // THE CONFIGURATION STORE. A cluster's own store may lack its name, since a cluster can be renamed.
 
-static void on_known(struct meta_record_op *op, rt_err err) {
+static void on_config_read(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     const struct broker_config *config = guard->config;
     if (has_failed(guard, err)) return;
@@ -53,12 +53,12 @@ static void configuration_check(struct broker_store_guard *guard) {
                 config->locations.shared
                     ? rt_arena_print(&guard->arena, "/admin/clusters/%s", config->cluster)
                     : "/admin/policies",
-                on_known);
+                on_config_read);
 }
 
 // THE LEDGERS
 
-static void recorded_read(struct broker_store_guard *guard);
+static void instance_record_read(struct broker_store_guard *guard);
 
 static void instance_refuse(struct broker_store_guard *guard, const char *remedy) {
     guard_finish(
@@ -73,7 +73,7 @@ static void instance_refuse(struct broker_store_guard *guard, const char *remedy
 static void on_instance_stored(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err == RT_EEXIST ? RT_OK : err)) return;
-    if (err == RT_EEXIST) return recorded_read(guard);
+    if (err == RT_EEXIST) return instance_record_read(guard);
     configuration_check(guard);
 }
 
@@ -104,7 +104,7 @@ static void on_instance(struct meta_record_op *op, rt_err err) {
                           &guard->arena, on_local_instance);
 }
 
-static void on_recorded(struct meta_record_op *op, rt_err err) {
+static void on_instance_record(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;
     guard->has_record = !err;
@@ -115,8 +115,8 @@ static void on_recorded(struct meta_record_op *op, rt_err err) {
         on_instance);
 }
 
-static void recorded_read(struct broker_store_guard *guard) {
-    record_read(guard, INSTANCE_RECORD, on_recorded);
+static void instance_record_read(struct broker_store_guard *guard) {
+    record_read(guard, INSTANCE_RECORD, on_instance_record);
 }
 
 // THE TOPICS
@@ -125,7 +125,7 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
     struct broker_store_guard *guard = guard_of(op);
     if (has_failed(guard, err)) return;
     guard->has_topics = !err && op->child_count > 0;
-    recorded_read(guard);
+    instance_record_read(guard);
 }
 
 void broker_store_guard_begin(struct broker_store_guard *guard) {

@@ -13,7 +13,7 @@ static void activity_set(struct broker_supervisor *self, enum standby_activity a
 
 // CLOSING THE BROKER
 
-static void pair_closed(struct rt_task *task) {
+static void on_pair_closed(struct rt_task *task) {
     struct broker_supervisor *self = rt_container_of(task, struct broker_supervisor, step);
     rt_arena_fini(&self->arena);
     rt_defer(rt_machine_loop(self->machine, 0), self->closed);
@@ -23,12 +23,12 @@ static void pair_close(struct broker_supervisor *self) {
     struct standby_pair *pair = self->pair;
     self->pair = NULL;
     broker_admin_set_pair(self->options.admin, NULL, NULL);
-    rt_task_init(&self->step, pair_closed, "broker.pair_closed");
+    rt_task_init(&self->step, on_pair_closed, "broker.pair_closed");
     if (pair) return standby_pair_close(pair, &self->step);
-    pair_closed(&self->step);
+    on_pair_closed(&self->step);
 }
 
-static void node_closed(struct rt_task *task) {
+static void on_node_closed(struct rt_task *task) {
     struct broker_supervisor *self = rt_container_of(task, struct broker_supervisor, step);
     self->node = NULL;
     self->is_node_closing = false;
@@ -40,7 +40,7 @@ static void node_close(struct broker_supervisor *self) {
     if (self->is_node_closing) return;
     self->is_node_closing = true;
     activity_set(self, STANDBY_CHANGING);
-    rt_task_init(&self->step, node_closed, "broker.node_closed");
+    rt_task_init(&self->step, on_node_closed, "broker.node_closed");
     broker_node_close(self->node, &self->step);
 }
 
@@ -75,7 +75,7 @@ static rt_err node_open(struct broker_supervisor *self, struct rt_why *why) {
 
 static void on_pair_changed(struct standby_pair_owner *owner) {
     struct broker_supervisor *self = rt_container_of(owner, struct broker_supervisor, pair_owner);
-    const char *hindrance = standby_pair_hindrance(self->pair);
+    const char *hindrance = standby_pair_block_reason(self->pair);
     const bool may_serve = standby_pair_may_serve(self->pair);
     struct rt_why why = {{0}};
     if (self->closed || self->has_failed) return;

@@ -11,7 +11,7 @@
 struct broker_supervisor {
     // The caller sets the callbacks and zeroes the rest. `ready` is called when the broker has
     // begun to serve, or when its role is known to keep it from serving; then `node` is NULL, and
-    // `hindrance` is as in standby_pair_hindrance. It is called again whenever one of the two
+    // `hindrance` is as in standby_pair_block_reason. It is called again whenever one of the two
     // changes.
     void (*ready)(struct broker_supervisor *supervisor, const char *hindrance);
     // After this callback the caller has to close the supervisor.

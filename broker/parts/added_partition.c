@@ -99,7 +99,7 @@ static const char *first_path_of(const struct broker_topic *topic, struct rt_are
 
 // Whether the new partition takes this subscription. Not the dependents of a hold, which its
 // holders create themselves.
-static bool is_taken(const struct broker_topic *topic, struct rt_bytes name) {
+static bool should_be_copied(const struct broker_topic *topic, struct rt_bytes name) {
     return !broker_subscription_is_reserved(topic->topics, name) &&
            (!broker_label_is_own(name) || broker_label_is_hold(name));
 }
@@ -113,7 +113,7 @@ static bool is_late(const struct added *self, const struct meta_record_op *curso
 
 // ARRIVALS. The publish times of messages cannot be used, since they come from producers' clocks.
 
-static void arrival_note(struct added *self, uint64_t ordinal) {
+static void arrival_record(struct added *self, uint64_t ordinal) {
     const struct arrival now = {now_ms(self->part.topic), ordinal};
     const size_t count = self->arrivals.size / sizeof(now);
     struct arrival *newest = count ? (struct arrival *)self->arrivals.data + count - 1 : NULL;
@@ -152,12 +152,12 @@ static void grace_begin(struct added *self, struct grace grace) {
         const struct arrival closed = {ledger->closed_ms, span->before + (uint64_t)ledger->entries};
         rt_buf_append(&self->arrivals, RT_BYTES(&closed, sizeof(closed)));
     }
-    arrival_note(self, broker_ledger_list_last(spans));
+    arrival_record(self, broker_ledger_list_last(spans));
 }
 
 // ENDING
 
-static void taking_end(struct taking *self) {
+static void copying_end(struct taking *self) {
     struct broker_topic *topic = self->topic;
     self->added->taking = NULL;
     rt_arena_fini(&self->arena);
@@ -168,9 +168,9 @@ static void taking_end(struct taking *self) {
 }
 
 // Returns false after ending the attempt.
-static bool goes_on(struct taking *self, rt_err err) {
+static bool continue_or_retry(struct taking *self, rt_err err) {
     if (self->topic->state != BROKER_TOPIC_READY) {
-        taking_end(self);
+        copying_end(self);
         return false;
     }
     if (!err) return true;
@@ -188,28 +188,28 @@ static bool goes_on(struct taking *self, rt_err err) {
 
 // Measures how far the metadata service's clock leads: it cannot have dated the mark before the
 // broker began to write it.
-static void on_dated(struct meta_record_op *op, rt_err err) {
+static void on_mark_time_read(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
-    if (!goes_on(self, err)) return;
+    if (!continue_or_retry(self, err)) return;
     const int64_t lead_ms = op->changed_ms - (self->grace.end_ms - GRACE_MS);
     self->added->lead_ms = lead_ms > 0 ? lead_ms : 0;
     grace_begin(self->added, self->grace);
-    taking_end(self);
+    copying_end(self);
 }
 
 static void on_marked(struct managed_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, op);
-    if (!goes_on(self, err)) return;
+    if (!continue_or_retry(self, err)) return;
     if (self->added->stage == STAGE_EMPTY)
         return meta_record_follow(records_of(self->topic), &self->record,
                                   rt_bytes_of(managed_ledger_path(self->topic->log)), &self->arena,
-                                  NULL, on_dated);
+                                  NULL, on_mark_time_read);
     self->added->stage = STAGE_DONE;
     rt_buf_fini(&self->added->arrivals);
-    taking_end(self);
+    copying_end(self);
 }
 
-static void taking_mark(struct taking *self) {
+static void copying_mark_done(struct taking *self) {
     const char *value = FOR_GOOD;
     self->grace.end_ms = now_ms(self->topic) + GRACE_MS;
     if (self->added->stage == STAGE_EMPTY)
@@ -225,7 +225,7 @@ static void subscription_next(struct taking *self);
 
 static void on_stored(struct managed_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, op);
-    if (goes_on(self, err)) subscription_next(self);
+    if (continue_or_retry(self, err)) subscription_next(self);
 }
 
 static void properties_copy(struct taking *self, struct broker_subscription *to) {
@@ -246,7 +246,7 @@ static void properties_copy(struct taking *self, struct broker_subscription *to)
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct taking *self = rt_container_of(wait, struct taking, wait);
-    if (goes_on(self, err)) properties_copy(self, wait->subscription);
+    if (continue_or_retry(self, err)) properties_copy(self, wait->subscription);
 }
 
 static bool is_mirror_name(struct rt_bytes name) {
@@ -279,7 +279,7 @@ static void cursor_decode(struct taking *self, struct rt_bytes stored) {
 static void on_cursor(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     const struct rt_bytes name = rt_buf_bytes(&self->name);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!continue_or_retry(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (err || (self->added->stage == STAGE_GRACE && !is_late(self->added, op)))
         return subscription_next(self);
     cursor_decode(self, op->data);
@@ -302,21 +302,21 @@ static void subscription_next(struct taking *self) {
         const struct rt_bytes encoded = self->encoded_names[--self->left];
         rt_buf_clear(&self->name);
         if (broker_name_decode(encoded, &self->name) ||
-            !is_taken(self->topic, rt_buf_bytes(&self->name)))
+            !should_be_copied(self->topic, rt_buf_bytes(&self->name)))
             continue;
         const char *path = rt_arena_print(&self->arena, "%s/%.*s", self->first_path,
                                           (int)encoded.size, (const char *)encoded.data);
         return meta_record_read(records_of(self->topic), &self->record, rt_bytes_of(path),
                                 &self->arena, NULL, on_cursor);
     }
-    taking_mark(self);
+    copying_mark_done(self);
 }
 
 // THE FIRST PARTITION
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!continue_or_retry(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     self->encoded_names = op->names;
     self->left = err ? 0 : op->name_count;
     subscription_next(self);
@@ -324,7 +324,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
 
 static void on_synced(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!continue_or_retry(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     self->grace.zxid = err ? 0 : op->children_zxid;
     meta_record_list(records_of(self->topic), op, rt_bytes_of(self->first_path), &self->arena, NULL,
                      on_listed);
@@ -333,14 +333,14 @@ static void on_synced(struct meta_record_op *op, rt_err err) {
 // Syncs first, since a metadata server that lags would list too few cursors.
 static void attempt_begin(struct rt_timer *retry) {
     struct taking *self = rt_container_of(retry, struct taking, retry);
-    if (!goes_on(self, RT_OK)) return;
+    if (!continue_or_retry(self, RT_OK)) return;
     rt_arena_clear(&self->arena);
     self->first_path = first_path_of(self->topic, &self->arena);
     meta_record_follow(records_of(self->topic), &self->record, rt_bytes_of(self->first_path),
                        &self->arena, NULL, on_synced);
 }
 
-static void taking_begin(struct added *self) {
+static void copying_begin(struct added *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->taking) return;
     self->taking = RT_NEW(struct taking);
@@ -360,7 +360,7 @@ struct starting {
     struct meta_record_op record;
 };
 
-static void on_namesake(struct meta_record_op *op, rt_err err) {
+static void on_first_cursor_read(struct meta_record_op *op, rt_err err) {
     struct starting *self = rt_container_of(op, struct starting, record);
     if (!err && self->added->part.topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
     if (!err && is_late(self->added, op))
@@ -374,7 +374,7 @@ static void on_namesake(struct meta_record_op *op, rt_err err) {
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes name,
                                  struct broker_cursor_change *change) {
     struct broker_part *part = broker_part_of(topic, &broker_part_added_partition);
-    if (!part || added_of(part)->stage != STAGE_GRACE || !is_taken(topic, name) ||
+    if (!part || added_of(part)->stage != STAGE_GRACE || !should_be_copied(topic, name) ||
         is_mirror_name(name) ||
         broker_cursor_creation_start(change) < broker_topic_last_readable(topic))
         return;
@@ -388,7 +388,7 @@ static void before_cursor_create(struct broker_topic *topic, struct rt_bytes nam
     rt_buf_fini(&encoded);
     broker_cursor_creation_delay(change);
     meta_record_follow(records_of(topic), &self->record, rt_bytes_of(path), &self->arena, NULL,
-                       on_namesake);
+                       on_first_cursor_read);
 }
 
 // THE TOPIC'S LIFE
@@ -403,20 +403,20 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     if (self->stage != STAGE_EMPTY || publish->facts->is_marker ||
         topic->state != BROKER_TOPIC_READY || publish->producer->state != BROKER_PRODUCER_IN)
         return BROKER_PUBLISH_CONTINUE;
-    taking_begin(self);
+    copying_begin(self);
     return BROKER_PUBLISH_WAIT;
 }
 
 static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     if (!err && added_of(part)->stage == STAGE_GRACE)
-        arrival_note(added_of(part), publish->add.ordinal);
+        arrival_record(added_of(part), publish->add.ordinal);
 }
 
 static void on_periodic_check(struct broker_part *part) {
     struct added *self = added_of(part);
     if (self->stage == STAGE_GRACE && part->topic->state == BROKER_TOPIC_READY &&
         now_ms(part->topic) > self->grace.end_ms)
-        taking_begin(self);
+        copying_begin(self);
 }
 
 static bool limit_trim(struct broker_part *part, uint64_t *consumed) {

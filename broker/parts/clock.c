@@ -78,7 +78,7 @@ static void entry_read(struct rt_timer *retry) {
     managed_lookup_start(&search->lookup, topic->log, search->ordinal, on_read);
 }
 
-static void read_repeat(struct search *search, rt_err cause) {
+static void read_retry(struct search *search, rt_err cause) {
     struct broker_topic *topic = search->clock->part.topic;
     if (!search->has_failed)
         rt_log_warn("broker",
@@ -96,7 +96,7 @@ static void on_read(struct managed_lookup *lookup, const struct managed_answer *
     struct broker_entry_facts facts;
     if (answer->outcome == MANAGED_FAILED &&
         search->clock->part.topic->state != BROKER_TOPIC_CLOSING)
-        return read_repeat(search, answer->withheld ? answer->withheld : answer->err);
+        return read_retry(search, answer->withheld ? answer->withheld : answer->err);
     bool is_read =
         answer->entry && !broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts);
     uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0;
@@ -107,7 +107,7 @@ static void on_read(struct managed_lookup *lookup, const struct managed_answer *
     entry_read(&search->retry);
 }
 
-static void clock_set(struct clock *self) {
+static void clock_recover(struct clock *self) {
     struct broker_topic *topic = self->part.topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     if (topic->state == BROKER_TOPIC_CLOSING) return;
@@ -128,7 +128,7 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
                                                   struct rt_bytes entry) {
     struct clock *self = clock_of(part);
     (void)entry;
-    if (self->state == STATE_UNSET) clock_set(self);
+    if (self->state == STATE_UNSET) clock_recover(self);
     self->original = publish->facts->is_replicated
                          ? broker_original_read(publish->facts->parts.metadata)
                          : (struct broker_original){0};
@@ -184,7 +184,7 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct clock *self = clock_of(part);
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(part->topic->log));
     if (!last || *consumed < last) return true;
-    if (self->state == STATE_UNSET) clock_set(self);
+    if (self->state == STATE_UNSET) clock_recover(self);
     self->trims_when_set = self->state != STATE_RUNNING;
     if (self->trims_when_set || self->label_us > wall_us(self)) *consumed = last - 1;
     return true;

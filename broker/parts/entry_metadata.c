@@ -26,10 +26,10 @@ static void index_raise(struct broker_entry_metadata *self, int64_t index) {
 
 enum { DAMAGED_MAX = 100 };
 
-static void on_last(struct managed_lookup *lookup, const struct managed_answer *answer);
+static void on_last_entry(struct managed_lookup *lookup, const struct managed_answer *answer);
 
-static void last_read(struct broker_entry_metadata *self, uint64_t ordinal) {
-    managed_lookup_start(&self->lookup, self->part.topic->log, ordinal, on_last);
+static void last_entry_read(struct broker_entry_metadata *self, uint64_t ordinal) {
+    managed_lookup_start(&self->lookup, self->part.topic->log, ordinal, on_last_entry);
 }
 
 static void on_final_saved(struct managed_op *op, rt_err err) {
@@ -40,7 +40,7 @@ static void on_final_saved(struct managed_op *op, rt_err err) {
 
 // Saves the last index: indexes are off now, so the entries that have one will be trimmed without
 // being read.
-static void final_save(struct broker_entry_metadata *self) {
+static void final_index_save(struct broker_entry_metadata *self) {
     snprintf(self->final, sizeof(self->final), "%" PRId64, self->index);
     self->finals[0] = (struct proto_ml_property){rt_bytes_of(index_key), rt_bytes_of(self->final)};
     self->finals[1] = (struct proto_ml_property){rt_bytes_of(final_key), rt_bytes_of(self->final)};
@@ -61,8 +61,8 @@ static bool index_read(const struct broker_entry_facts *facts, int64_t *index) {
 
 // Returns the ordinal of the entry to look at after one without an index; 0: none. Markers of
 // transactions never have one. If a message has none, no entry of its ledger has.
-static uint64_t earlier_of(const struct broker_entry_metadata *self,
-                           const struct managed_entry *entry, bool is_marker) {
+static uint64_t earlier_ordinal_of(const struct broker_entry_metadata *self,
+                                   const struct managed_entry *entry, bool is_marker) {
     const struct broker_topic *topic = self->part.topic;
     if (is_marker) return entry->ordinal - 1;
     if (self->is_final || self->saved < 0 || !topic->settings.adds_indexes) return 0;
@@ -73,7 +73,7 @@ static uint64_t earlier_of(const struct broker_entry_metadata *self,
 
 // If the last entry is damaged in all copies, the one before it is read. Each damaged entry counts
 // as one message.
-static void on_last(struct managed_lookup *lookup, const struct managed_answer *answer) {
+static void on_last_entry(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct broker_entry_metadata *self =
         rt_container_of(lookup, struct broker_entry_metadata, lookup);
     const rt_err err = answer->err;
@@ -84,15 +84,15 @@ static void on_last(struct managed_lookup *lookup, const struct managed_answer *
     bool is_read = !err && !broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts);
     bool has_index = is_read && index_read(&facts, &index);
     if (has_index) index_raise(self, index + self->damaged);
-    if (is_read && !has_index) next = earlier_of(self, answer->entry, facts.is_marker);
+    if (is_read && !has_index) next = earlier_ordinal_of(self, answer->entry, facts.is_marker);
     if (err == RT_ECORRUPT && !self->damaged++)
         rt_log_error("broker",
                      "the last entry is damaged, so indexes of messages may repeat topic=%s",
                      topic->full);
     if (err == RT_ECORRUPT && self->damaged < DAMAGED_MAX) next = answer->ordinal - 1;
     if (next > broker_ledger_list_first(managed_ledger_spans(topic->log)))
-        return last_read(self, next);
-    if (has_index && !topic->settings.adds_indexes) return final_save(self);
+        return last_entry_read(self, next);
+    if (has_index && !topic->settings.adds_indexes) return final_index_save(self);
     // If the entry is lost, the index in the property is used.
     if (err && err != RT_ENOTFOUND && err != RT_ECORRUPT && topic->settings.adds_indexes)
         broker_topic_fail(topic, err, "the index of its last message could not be read");
@@ -126,7 +126,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     }
     if (broker_ledger_list_last(spans) == broker_ledger_list_first(spans)) return;
     broker_topic_hold(topic);
-    last_read(self, broker_ledger_list_last(spans));
+    last_entry_read(self, broker_ledger_list_last(spans));
 }
 
 static void destroy(struct broker_part *part) {
@@ -167,7 +167,7 @@ static void on_saved(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void save(struct broker_entry_metadata *self) {
+static void index_save(struct broker_entry_metadata *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->is_saving) return;
     self->is_saving = true;
@@ -184,7 +184,7 @@ static void on_append_done(struct broker_part *part, struct broker_publish *publ
     if (err || !part->topic->settings.adds_indexes) return;
     if (publish->add.position.ledger == self->ledger) return;
     self->ledger = publish->add.position.ledger;
-    if (part->topic->state == BROKER_TOPIC_READY) save(self);
+    if (part->topic->state == BROKER_TOPIC_READY) index_save(self);
 }
 
 // The index has to be stored before the last entry is trimmed.
@@ -194,7 +194,7 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     if (!part->topic->settings.adds_indexes || self->saved == self->index) return true;
     if (*consumed < broker_ledger_list_last(managed_ledger_spans(part->topic->log))) return true;
     self->trims = true;
-    save(self);
+    index_save(self);
     return false;
 }
 

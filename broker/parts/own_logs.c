@@ -4,7 +4,7 @@
 #include "broker/parts/parts.h"
 #include "broker/topic/topic.h"
 
-static bool client_refuse(const struct broker_topic *topic, struct broker_refusal *refusal) {
+static bool client_refuse_if_own(const struct broker_topic *topic, struct broker_refusal *refusal) {
     if (!broker_name_is_own_log(&topic->name)) return false;
     *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, BROKER_OWN_LOG_REFUSAL};
     return true;
@@ -14,7 +14,7 @@ static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     (void)producer;
-    return client_refuse(topic, refusal);
+    return client_refuse_if_own(topic, refusal);
 }
 
 static bool reject_consumer(const struct broker_subscription *subscription,
@@ -22,7 +22,7 @@ static bool reject_consumer(const struct broker_subscription *subscription,
                             enum broker_subscription_type type, struct broker_refusal *refusal) {
     (void)consumer;
     (void)type;
-    return client_refuse(subscription->topic, refusal);
+    return client_refuse_if_own(subscription->topic, refusal);
 }
 
 static void on_topic_load(struct broker_topic *topic, bool has_cursor) {

@@ -83,8 +83,8 @@ static bool path_is_plain(const char *path) {
     return path[0] == '/' && !path[strspn(path, allowed)] && !strstr(path, "//");
 }
 
-static rt_err route_settle(struct proxy_config *config, struct proxy_route *route,
-                           struct rt_why *why) {
+static rt_err route_validate(struct proxy_config *config, struct proxy_route *route,
+                             struct rt_why *why) {
     const char *key = rt_arena_print(&config->arena, "httpReverseProxy.%.100s", route->name);
     if (!route->path || !route->url)
         return rt_why_set(why, RT_EINVAL, "%s needs both .path and .proxyTo", key);
@@ -184,7 +184,7 @@ static rt_err targets_check(const struct proxy_config *config, struct rt_why *wh
     return err ? rt_why_prefix(why, err, "brokerProxyAllowedIPAddresses") : RT_OK;
 }
 
-rt_err proxy_config_settle(struct proxy_config *config, struct rt_why *why) {
+rt_err proxy_config_finalize(struct proxy_config *config, struct rt_why *why) {
     const struct broker_config *shared = &config->shared;
     rt_err err =
         client_credentials_check(shared->client_auth_plugin, shared->client_auth_params, why);
@@ -192,7 +192,7 @@ rt_err proxy_config_settle(struct proxy_config *config, struct rt_why *why) {
     err = services_parse(config, why);
     if (!err) err = web_urls_choose(config, why);
     for (struct proxy_route *route = config->routes; route && !err; route = route->next)
-        err = route_settle(config, route, why);
+        err = route_validate(config, route, why);
     if (!err) err = headers_parse(config, why);
     if (!err) err = ports_check(config, why);
     if (!err) err = targets_check(config, why);

@@ -53,6 +53,6 @@ rt_err proxy_config_load(struct proxy_config *config, const struct rt_config_sou
                          struct rt_config_report *report);
 void proxy_config_fini(struct proxy_config *config);
 // Checks that the options fit together and fills in the derived members. Reads no file.
-rt_err proxy_config_settle(struct proxy_config *config, struct rt_why *why);
+rt_err proxy_config_finalize(struct proxy_config *config, struct rt_why *why);
 
 #endif

@@ -85,12 +85,12 @@ struct news {
     struct proxy_target broker;
 };
 
-static void news_visit(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+static void broker_news_apply(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
     if (shard->directory)
         entry_renew(shard->directory, &rt_container_of(broadcast, struct news, broadcast)->broker);
 }
 
-static void news_returned(struct proxy_broadcast *broadcast) {
+static void on_broadcast_done(struct proxy_broadcast *broadcast) {
     rt_free(rt_container_of(broadcast, struct news, broadcast));
 }
 
@@ -99,15 +99,15 @@ void proxy_directory_learn(struct proxy_shard *shard, const struct proxy_target 
     if (shard->site->shard_count == 1 || entry->named_ns < entry->share_ns) return;
     entry->share_ns = entry->named_ns + SHARING_NS;
     struct news *news = RT_NEW(struct news);
-    *news = (struct news){{.visit = news_visit, .returned = news_returned}, *broker};
+    *news = (struct news){{.visit = broker_news_apply, .returned = on_broadcast_done}, *broker};
     proxy_broadcast_start(&news->broadcast, shard, shard->site->shard_count);
 }
 
 // QUERIES
 
 // A callback may cancel other queries, so the list is searched again after each.
-static struct proxy_query *query_known(const struct proxy_directory *directory,
-                                       const struct rt_list *queries) {
+static struct proxy_query *known_query_find(const struct proxy_directory *directory,
+                                            const struct rt_list *queries) {
     rt_list_each (node, queries) {
         struct proxy_query *query = rt_container_of(node, struct proxy_query, link);
         if (proxy_directory_has(directory->shard, query->target)) return query;
@@ -115,15 +115,15 @@ static struct proxy_query *query_known(const struct proxy_directory *directory,
     return NULL;
 }
 
-static void known_answer(struct proxy_directory *directory, struct rt_list *queries) {
-    for (struct proxy_query *query; (query = query_known(directory, queries));) {
+static void known_queries_reply(struct proxy_directory *directory, struct rt_list *queries) {
+    for (struct proxy_query *query; (query = known_query_find(directory, queries));) {
         rt_list_remove(&query->link);
         query->done(query, PROXY_IS_BROKER);
     }
 }
 
-static void all_answer(struct proxy_directory *directory, struct rt_list *queries,
-                       enum proxy_verdict otherwise) {
+static void all_queries_reply(struct proxy_directory *directory, struct rt_list *queries,
+                              enum proxy_verdict otherwise) {
     for (struct rt_list *node; (node = rt_list_pop_front(queries));) {
         struct proxy_query *query = rt_container_of(node, struct proxy_query, link);
         bool is_known = proxy_directory_has(directory->shard, query->target);
@@ -135,11 +135,11 @@ static void on_found(struct proxy_discovery *discovery, const struct proxy_targe
     struct proxy_directory *directory =
         rt_container_of(discovery, struct proxy_directory, discovery);
     entry_renew(directory, broker);
-    known_answer(directory, &directory->counted);
-    known_answer(directory, &directory->waiting);
+    known_queries_reply(directory, &directory->counted);
+    known_queries_reply(directory, &directory->waiting);
 }
 
-static void discovery_plan(struct proxy_directory *directory) {
+static void discovery_schedule(struct proxy_directory *directory) {
     if (directory->is_counting || rt_list_is_empty(&directory->waiting)) return;
     bool is_refused = rt_loop_now(directory->shard->loop) < directory->refused_until_ns;
     rt_timer_at(&directory->timer, is_refused ? 0 : directory->next_discovery_ns);
@@ -152,17 +152,17 @@ static void on_discovery_done(struct proxy_discovery *discovery, rt_err err) {
     directory->is_counting = false;
     directory->next_discovery_ns = now_ns + DISCOVERY_INTERVAL_NS;
     if (err == RT_EACCESS) directory->refused_until_ns = now_ns + REFUSAL_NS;
-    all_answer(directory, &directory->counted, err ? PROXY_IS_UNKNOWN : PROXY_IS_NO_BROKER);
-    discovery_plan(directory);
+    all_queries_reply(directory, &directory->counted, err ? PROXY_IS_UNKNOWN : PROXY_IS_NO_BROKER);
+    discovery_schedule(directory);
     proxy_shard_drop(directory->shard);
 }
 
-static void discovery_begin(struct rt_timer *timer) {
+static void discovery_fire(struct rt_timer *timer) {
     struct proxy_directory *directory = rt_container_of(timer, struct proxy_directory, timer);
     struct proxy_shard *shard = directory->shard;
     if (shard->is_stopping || rt_loop_now(shard->loop) < directory->refused_until_ns)
-        return all_answer(directory, &directory->waiting, PROXY_IS_UNKNOWN);
-    known_answer(directory, &directory->waiting);
+        return all_queries_reply(directory, &directory->waiting, PROXY_IS_UNKNOWN);
+    known_queries_reply(directory, &directory->waiting);
     if (rt_list_is_empty(&directory->waiting)) return;
     rt_list_splice(&directory->counted, &directory->waiting);
     directory->is_counting = true;
@@ -172,7 +172,7 @@ static void discovery_begin(struct rt_timer *timer) {
 
 void proxy_directory_ask(struct proxy_shard *shard, struct proxy_query *query) {
     rt_list_push_back(&shard->directory->waiting, &query->link);
-    discovery_plan(shard->directory);
+    discovery_schedule(shard->directory);
 }
 
 void proxy_query_cancel(struct proxy_query *query) {
@@ -188,7 +188,7 @@ void proxy_directory_open(struct proxy_shard *shard) {
     directory->discovery.done = on_discovery_done;
     rt_list_init(&directory->waiting);
     rt_list_init(&directory->counted);
-    rt_timer_init(&directory->timer, shard->loop, discovery_begin, "proxy.census");
+    rt_timer_init(&directory->timer, shard->loop, discovery_fire, "proxy.census");
     shard->directory = directory;
 }
 

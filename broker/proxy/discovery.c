@@ -18,7 +18,7 @@ static void discovery_end(struct proxy_discovery *discovery) {
     discovery->done(discovery, discovery->err);
 }
 
-static rt_err answer_parse(struct question *question) {
+static rt_err reply_parse(struct question *question) {
     const struct rt_http_response *response = &question->http.response;
     json_t *answer = NULL;
     if (response->status == 401 || response->status == 403) return RT_EACCESS;
@@ -29,10 +29,10 @@ static rt_err answer_parse(struct question *question) {
     return is_valid ? RT_OK : RT_EPROTO;
 }
 
-static void on_answer(struct rt_http_client *http, rt_err err) {
+static void on_reply(struct rt_http_client *http, rt_err err) {
     struct question *question = rt_container_of(http, struct question, http);
     struct proxy_discovery *discovery = question->discovery;
-    if (!err) err = discovery->err == RT_ECANCELED ? RT_ECANCELED : answer_parse(question);
+    if (!err) err = discovery->err == RT_ECANCELED ? RT_ECANCELED : reply_parse(question);
     if (err)
         rt_log_debug("proxy", "census failed server=%s err=%s", http->address, rt_err_name(err));
     if (!discovery->err) discovery->err = err;
@@ -56,7 +56,7 @@ static void ask(struct proxy_discovery *discovery, const char *url, const char *
     struct question *question = RT_NEW(struct question);
     question->discovery = discovery;
     question->parse = parse;
-    question->http.done = on_answer;
+    question->http.done = on_reply;
     rt_list_push_back(&discovery->questions, &question->link);
     rt_http_client_start(&question->http, shard->loop, &request);
 }

@@ -148,7 +148,7 @@ static void on_open(struct rt_conn *conn) {
     rt_conn_start_tls(conn, site_of(link)->client_tls, link->host);
 }
 
-static void handshake_expire(struct rt_timer *timer) {
+static void handshake_timeout_fire(struct rt_timer *timer) {
     rt_conn_close(&rt_container_of(timer, struct proxy_link, handshake)->conn, RT_ETIMEDOUT);
 }
 
@@ -164,7 +164,7 @@ static void handshake_end(struct proxy_link *link, const struct proto_pulsar_com
 
 // INPUT
 
-static void refusal_accept(struct proxy_link *link, const struct proto_pulsar_error *error) {
+static void broker_error_handle(struct proxy_link *link, const struct proto_pulsar_error *error) {
     if (error->error == PROTO_PULSAR_ERR_AUTHENTICATION_ERROR)
         client_credentials_reject(link->client->shard->credentials, &link->credentials);
     // On a connected link the error is retriable: if credentials have expired, the client gets a
@@ -173,14 +173,14 @@ static void refusal_accept(struct proxy_link *link, const struct proto_pulsar_er
               error->message);
 }
 
-static void command_run(struct proxy_link *link, struct proto_pulsar_command *command,
-                        struct rt_bytes frame) {
+static void command_handle(struct proxy_link *link, struct proto_pulsar_command *command,
+                           struct rt_bytes frame) {
     static const struct proto_pulsar_command pong = {.type = PROTO_PULSAR_PONG};
     bool is_error = command->type == PROTO_PULSAR_ERROR;
     if (command->type == PROTO_PULSAR_PING)
         proxy_command_send(&link->conn, &pong);
     else if (is_error && (!link->is_connected || command->error.request_id == PROXY_NO_REQUEST))
-        refusal_accept(link, &command->error);
+        broker_error_handle(link, &command->error);
     else if (!link->is_connected)
         handshake_end(link, command, frame);
     else if (command->type == PROTO_PULSAR_AUTH_CHALLENGE)
@@ -208,7 +208,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     if (proxy_frame_decode(bytes, &arena, &command))
         rt_conn_close(conn, RT_EPROTO);
     else
-        command_run(link, &command, bytes);
+        command_handle(link, &command, bytes);
     rt_arena_fini(&arena);
 }
 
@@ -265,7 +265,7 @@ void proxy_link_open(struct proxy_link *link, struct proxy_client *client,
                                 .error = PROTO_PULSAR_ERR_SERVICE_NOT_READY};
     proxy_client_hold(client);
     rt_list_init(&link->renewal.link);
-    rt_timer_init(&link->handshake, client->shard->loop, handshake_expire, "proxy.handshake");
+    rt_timer_init(&link->handshake, client->shard->loop, handshake_timeout_fire, "proxy.handshake");
     if (config->connect_ms) rt_timer_after(&link->handshake, config->connect_ms * RT_NS_PER_MS);
     rt_address_print(address, sizeof(address), "tcp", ip ? ip : broker->host, broker->port);
     rt_conn_dial(&link->conn, client->shard->loop, address, &conn_events, &options);

@@ -129,14 +129,14 @@ static void request_fail(struct proxy_lookups *lookups, struct request *request,
     request_free(lookups, request);
 }
 
-static void request_give_up(struct proxy_lookups *lookups, struct request *request,
-                            const char *why) {
+static void request_fail_not_ready(struct proxy_lookups *lookups, struct request *request,
+                                   const char *why) {
     request_fail(lookups, request, PROTO_PULSAR_ERR_SERVICE_NOT_READY, rt_bytes_of(why));
 }
 
 // Completes the probe if no request is left. Must be the last step of every event, because the
 // callback may close the lookups.
-static void probe_settle(struct proxy_lookups *lookups) {
+static void probe_finish_if_done(struct proxy_lookups *lookups) {
     struct proxy_probe *probe = lookups->probe;
     struct rt_buf failure = lookups->probe_failure;
     if (!probe || lookups->requests) return;
@@ -149,9 +149,10 @@ static void probe_settle(struct proxy_lookups *lookups) {
 // SENDING
 
 static const struct proxy_link_events line_events;
-static void line_check(struct rt_timer *timer);
+static void connection_fire(struct rt_timer *timer);
 
-static struct line *line_to(struct proxy_lookups *lookups, const struct proxy_target *broker) {
+static struct line *connection_get(struct proxy_lookups *lookups,
+                                   const struct proxy_target *broker) {
     rt_list_each (node, &lookups->lines) {
         struct line *line = rt_container_of(node, struct line, node);
         if (!line->is_closing && line->link.port == broker->port &&
@@ -162,14 +163,14 @@ static struct line *line_to(struct proxy_lookups *lookups, const struct proxy_ta
     line->lookups = lookups;
     rt_list_init(&line->requests);
     rt_list_push_back(&lookups->lines, &line->node);
-    rt_timer_init(&line->check, lookups->client->shard->loop, line_check, "proxy.lookups");
+    rt_timer_init(&line->check, lookups->client->shard->loop, connection_fire, "proxy.lookups");
     proxy_link_open(&line->link, lookups->client, broker, NULL, &line_events);
     return line;
 }
 
 static void request_send(struct proxy_lookups *lookups, struct request *request,
                          const struct proxy_target *broker) {
-    struct line *line = request->line = line_to(lookups, broker);
+    struct line *line = request->line = connection_get(lookups, broker);
     if (rt_list_is_empty(&line->requests)) rt_timer_after(&line->check, CHECK_NS);
     line->used_ns = rt_loop_now(lookups->client->shard->loop);
     rt_list_remove(&request->node);
@@ -225,22 +226,23 @@ static void lookup_continue(struct proxy_lookups *lookups, struct request *reque
     if (!response->has_response || response->response == PROTO_PULSAR_LOOKUP_FAILED)
         return request_fail(lookups, request, response->error, response->message);
     if (!proxy_target_parse(url, &broker))
-        return request_give_up(lookups, request,
-                               is_tls ? "the broker of the topic has no address with TLS"
-                                      : "the broker of the topic has no address without TLS");
+        return request_fail_not_ready(lookups, request,
+                                      is_tls
+                                          ? "the broker of the topic has no address with TLS"
+                                          : "the broker of the topic has no address without TLS");
     proxy_directory_learn(lookups->client->shard, &broker);
     if (response->response == PROTO_PULSAR_LOOKUP_CONNECT) {
         if (!request->is_probe) owner_send(lookups->client, request->client_id, url);
         return request_free(lookups, request);
     }
     if (++request->redirects > REDIRECTS_MAX)
-        return request_give_up(lookups, request, "the lookup was redirected too often");
+        return request_fail_not_ready(lookups, request, "the lookup was redirected too often");
     authority_set(request, response->authoritative);
     request_send(lookups, request, &broker);
 }
 
 // Returns the request that the reply belongs to, or NULL if it has timed out.
-static struct request *request_answered(struct line *line, struct proto_pulsar_command *command) {
+static struct request *request_of_reply(struct line *line, struct proto_pulsar_command *command) {
     struct request *request = NULL;
     bool is_error = command->type == PROTO_PULSAR_ERROR;
     uint64_t id = is_error ? command->error.request_id : PROXY_NO_REQUEST;
@@ -255,7 +257,7 @@ static struct request *request_answered(struct line *line, struct proto_pulsar_c
 static void on_command(struct proxy_link *link, struct proto_pulsar_command *command) {
     struct line *line = rt_container_of(link, struct line, link);
     struct proxy_lookups *lookups = line->lookups;
-    struct request *request = request_answered(line, command);
+    struct request *request = request_of_reply(line, command);
     if (!request) return;
     if (command->type == PROTO_PULSAR_ERROR) {
         request_fail(lookups, request, command->error.error, command->error.message);
@@ -266,7 +268,7 @@ static void on_command(struct proxy_link *link, struct proto_pulsar_command *com
         proxy_command_send(&lookups->client->conn, command);
         request_free(lookups, request);
     }
-    probe_settle(lookups);
+    probe_finish_if_done(lookups);
 }
 
 // LINES
@@ -279,7 +281,7 @@ static void on_connected(struct proxy_link *link, const struct proto_pulsar_conn
                      rt_buf_bytes(&rt_container_of(node, struct request, node)->frame));
 }
 
-static void line_close(struct line *line, rt_err why) {
+static void connection_close(struct line *line, rt_err why) {
     line->is_closing = true;
     rt_conn_close(&line->link.conn, why);
 }
@@ -287,39 +289,39 @@ static void line_close(struct line *line, rt_err why) {
 static void silence_check(struct line *line, uint64_t now_ns) {
     static const struct proto_pulsar_command ping = {.type = PROTO_PULSAR_PING};
     if (!line->link.is_connected || now_ns - line->link.heard_ns < CHECK_NS) return;
-    if (line->pinged_ns > line->link.heard_ns) return line_close(line, RT_ETIMEDOUT);
+    if (line->pinged_ns > line->link.heard_ns) return connection_close(line, RT_ETIMEDOUT);
     line->pinged_ns = now_ns;
     proxy_command_send(&line->link.conn, &ping);
 }
 
-static void line_check(struct rt_timer *timer) {
+static void connection_fire(struct rt_timer *timer) {
     struct line *line = rt_container_of(timer, struct line, check);
     struct proxy_lookups *lookups = line->lookups;
     uint64_t now_ns = rt_loop_now(timer->loop);
     rt_list_each_safe (node, &line->requests) {
         struct request *request = rt_container_of(node, struct request, node);
         if (now_ns - request->since_ns >= REQUEST_NS)
-            request_give_up(lookups, request, "the broker has not answered within 30 s");
+            request_fail_not_ready(lookups, request, "the broker has not answered within 30 s");
     }
     if (!rt_list_is_empty(&line->requests)) {
         silence_check(line, now_ns);
         rt_timer_after(timer, CHECK_NS);
     } else if (now_ns - line->used_ns >= IDLE_NS) {
-        line_close(line, RT_OK);
+        connection_close(line, RT_OK);
     } else {
         rt_timer_at(timer, line->used_ns + IDLE_NS);
     }
-    probe_settle(lookups);
+    probe_finish_if_done(lookups);
 }
 
-static void lookups_release(struct proxy_lookups *lookups) {
+static void lookups_maybe_free(struct proxy_lookups *lookups) {
     if (!lookups->is_closed || !rt_list_is_empty(&lookups->lines)) return;
     rt_buf_fini(&lookups->probe_failure);
     rt_free(lookups);
 }
 
-static void on_line_closed(struct proxy_link *link, enum proto_pulsar_server_error error,
-                           const char *why) {
+static void on_connection_closed(struct proxy_link *link, enum proto_pulsar_server_error error,
+                                 const char *why) {
     struct line *line = rt_container_of(link, struct line, link);
     struct proxy_lookups *lookups = line->lookups;
     unsigned restarts_max = site_of(lookups)->config->service_count;
@@ -339,18 +341,18 @@ static void on_line_closed(struct proxy_link *link, enum proto_pulsar_server_err
         request_send(lookups, request, service_of(lookups));
     }
     rt_free(line);
-    if (lookups->is_closed) return lookups_release(lookups);
-    probe_settle(lookups);
+    if (lookups->is_closed) return lookups_maybe_free(lookups);
+    probe_finish_if_done(lookups);
 }
 
 static const struct proxy_link_events line_events = {
-    .connected = on_connected, .command = on_command, .closed = on_line_closed};
+    .connected = on_connected, .command = on_command, .closed = on_connection_closed};
 
 // REQUESTS
 
 // Removes the fields by which a client could choose the role, the listener or the owner that the
 // broker assumes.
-static void claims_remove(struct proto_pulsar_command *command) {
+static void original_auth_remove(struct proto_pulsar_command *command) {
     if (command->type == PROTO_PULSAR_LOOKUP) {
         const struct proto_pulsar_lookup given = command->lookup;
         command->lookup = (struct proto_pulsar_lookup){.topic = given.topic,
@@ -369,7 +371,7 @@ static struct request *request_new(struct proxy_lookups *lookups, const struct k
     request->kind = kind;
     request->client_id = *id_at(command, kind->request_id_at);
     request->since_ns = rt_loop_now(lookups->client->shard->loop);
-    claims_remove(command);
+    original_auth_remove(command);
     request->id = *id_at(command, kind->request_id_at) = lookups->next_id++;
     proxy_frame_encode(command, &request->frame);
     rt_list_init(&request->node);
@@ -431,6 +433,6 @@ void proxy_lookups_close(struct proxy_lookups *lookups) {
     lookups->probe = NULL;
     while (lookups->requests) request_free(lookups, lookups->requests);
     rt_list_each (node, &lookups->lines)
-        line_close(rt_container_of(node, struct line, node), RT_OK);
-    lookups_release(lookups);
+        connection_close(rt_container_of(node, struct line, node), RT_OK);
+    lookups_maybe_free(lookups);
 }

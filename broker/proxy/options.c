@@ -187,7 +187,7 @@ int proxy_config_port(const struct proxy_config *config, enum proxy_port port) {
 
 static_assert(offsetof(struct proxy_config, shared) == 0, "rows of broker.conf keep their offsets");
 
-static bool is_shared(const char *name) {
+static bool is_broker_key(const char *name) {
     static const char patterns[] =
         "tls*, webServiceTls*, sslFactory*, jcaProvider, jsseProvider, brokerClient*, "
         "authentication*, anonymousUserRole, strictAuthMethod, token*, basicAuthConf, openID*, "
@@ -203,12 +203,12 @@ void proxy_keys_open(struct rt_option_table *keys) {
     for (size_t i = 0; i < broker_options.count; i++) {
         struct rt_option row = broker_options.options[i];
         row.reloadable = false;
-        if (is_shared(row.name)) rt_buf_append(&rows, RT_BYTES(&row, sizeof(row)));
+        if (is_broker_key(row.name)) rt_buf_append(&rows, RT_BYTES(&row, sizeof(row)));
     }
     for (const struct rt_option_table *table = &broker_options; table; table = table->more) {
         for (size_t i = 0; i < table->foreign_count; i++) {
             const struct rt_foreign_key *row = &table->foreign[i];
-            if (is_shared(row->name)) rt_buf_append(&foreign, RT_BYTES(row, sizeof(*row)));
+            if (is_broker_key(row->name)) rt_buf_append(&foreign, RT_BYTES(row, sizeof(*row)));
         }
     }
     *keys = proxy_options;
@@ -226,7 +226,7 @@ void proxy_keys_close(struct rt_option_table *keys) {
 
 // LOADING
 
-static struct proxy_route *route_named(struct proxy_config *config, struct rt_bytes name) {
+static struct proxy_route *route_get_or_add(struct proxy_config *config, struct rt_bytes name) {
     struct proxy_route **at = &config->routes;
     while (*at && !rt_bytes_equal(rt_bytes_of((*at)->name), name)) at = &(*at)->next;
     if (*at) return *at;
@@ -246,7 +246,7 @@ static bool route_key_parse(struct rt_config_extra *extra, const char *key, cons
         RT_IGNORE(rt_why_set(why, RT_EINVAL, "a route has the keys NAME.path and NAME.proxyTo"));
         return true;
     }
-    struct proxy_route *route = route_named(config, RT_BYTES(name, (size_t)(dot - name)));
+    struct proxy_route *route = route_get_or_add(config, RT_BYTES(name, (size_t)(dot - name)));
     *(is_path ? &route->path : &route->url) = rt_arena_text(&config->arena, rt_bytes_of(value));
     return true;
 }

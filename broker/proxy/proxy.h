@@ -7,7 +7,7 @@
 struct proxy;
 
 // Makes all startup checks that need no port. It reads keys and certificates, which blocks.
-// `config` has passed proxy_config_settle, and is borrowed, like `version`.
+// `config` has passed proxy_config_finalize, and is borrowed, like `version`.
 rt_err proxy_open(struct rt_machine *machine, const struct proxy_config *config,
                   const char *version, struct proxy **proxy, struct rt_why *why);
 // Opens the ports. The proxy has to be closed after an error, too.

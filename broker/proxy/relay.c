@@ -17,7 +17,7 @@ static struct proxy_shard *shard_of(const struct proxy_relay *relay) {
 
 // Detects a silent broker; brokers send a PING every 30 s. Silence does not count while the proxy
 // does not read from the broker.
-static void silence_check(struct rt_timer *timer) {
+static void timeout_fire(struct rt_timer *timer) {
     struct proxy_relay *relay = rt_container_of(timer, struct proxy_relay, timer);
     uint64_t limit_ns = shard_of(relay)->site->config->read_ms * RT_NS_PER_MS;
     uint64_t now_ns = rt_loop_now(timer->loop);
@@ -67,27 +67,27 @@ static void on_moved_to_client(struct rt_splice *splice, size_t size) {
 }
 
 // Forwards a piece that was read into memory, with the same accounting as one that was spliced.
-static void piece_pass(struct rt_splice *way, const struct rt_frame *piece) {
+static void bytes_forward(struct rt_splice *way, const struct rt_frame *piece) {
     for (unsigned i = 0; i < piece->piece_count; i++) rt_conn_pass_slice(way->to, piece->pieces[i]);
     way->moved(way, piece->size);
 }
 
 void proxy_relay_from_client(struct proxy_relay *relay, const struct rt_frame *piece) {
-    if (relay->is_running) piece_pass(&relay->to_broker, piece);
+    if (relay->is_running) bytes_forward(&relay->to_broker, piece);
 }
 
 void proxy_relay_from_broker(struct proxy_relay *relay, const struct rt_frame *piece) {
-    piece_pass(&relay->to_client, piece);
+    bytes_forward(&relay->to_client, piece);
 }
 
-void proxy_relay_client_drained(struct proxy_relay *relay) {
+void proxy_relay_on_client_drained(struct proxy_relay *relay) {
     if (!relay->is_running || !relay->is_broker_paused) return;
     relay->is_broker_paused = false;
     relay->link.heard_ns = rt_loop_now(shard_of(relay)->loop);
     rt_conn_resume(&relay->link.conn);
 }
 
-void proxy_relay_broker_drained(struct proxy_relay *relay) {
+void proxy_relay_on_broker_drained(struct proxy_relay *relay) {
     proxy_client_pause(relay->link.client, PROXY_PAUSE_OUTPUT, false);
 }
 
@@ -109,17 +109,17 @@ void proxy_relay_start(struct proxy_relay *relay) {
     }
     rt_list_push_back(&shard->tunnels, &relay->node);
     rt_gauge_add(&shard->site->metrics.tunnels, 1);
-    rt_timer_init(&relay->timer, shard->loop, silence_check, "proxy.relay");
+    rt_timer_init(&relay->timer, shard->loop, timeout_fire, "proxy.relay");
     if (limit_ms) rt_timer_after(&relay->timer, limit_ms * RT_NS_PER_MS);
 }
 
-void proxy_relay_client_closed(struct proxy_relay *relay) {
+void proxy_relay_on_client_closed(struct proxy_relay *relay) {
     if (!relay->is_running) return;
     rt_conn_finish(&relay->link.conn);
     end_within(relay, LAST_BYTES_NS);
 }
 
-void proxy_relay_broker_closed(struct proxy_relay *relay) {
+void proxy_relay_on_broker_closed(struct proxy_relay *relay) {
     relay->is_running = false;
     rt_timer_cancel(&relay->timer);
     rt_list_remove(&relay->node);

@@ -24,10 +24,10 @@ struct proxy_relay {
 void proxy_relay_start(struct proxy_relay *relay);
 void proxy_relay_from_client(struct proxy_relay *relay, const struct rt_frame *piece);
 void proxy_relay_from_broker(struct proxy_relay *relay, const struct rt_frame *piece);
-void proxy_relay_client_drained(struct proxy_relay *relay);
-void proxy_relay_broker_drained(struct proxy_relay *relay);
-void proxy_relay_client_closed(struct proxy_relay *relay);
-void proxy_relay_broker_closed(struct proxy_relay *relay);
+void proxy_relay_on_client_drained(struct proxy_relay *relay);
+void proxy_relay_on_broker_drained(struct proxy_relay *relay);
+void proxy_relay_on_client_closed(struct proxy_relay *relay);
+void proxy_relay_on_broker_closed(struct proxy_relay *relay);
 // Stops reading the client, and closes once the broker has had time to answer what it has got.
 void proxy_relay_stop(struct proxy_relay *relay);
 // Returns the entry for /proxy-stats/connections.

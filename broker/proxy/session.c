@@ -89,8 +89,8 @@ static bool command_serve(struct session *session, struct proto_pulsar_command *
 }
 
 // `command` is NULL if its type is unknown.
-static void command_run(struct session *session, struct proto_pulsar_command *command,
-                        struct rt_bytes frame) {
+static void command_handle(struct session *session, struct proto_pulsar_command *command,
+                           struct rt_bytes frame) {
     if (command && command_serve(session, command)) return;
     if (session->tunnel.state == PROXY_TUNNEL_UNCONFIRMED)
         return proxy_tunnel_confirm(&session->tunnel, session->lookups, command, frame);
@@ -118,7 +118,7 @@ static void on_tunnel_changed(struct proxy_tunnel *tunnel) {
     proxy_client_pause(&session->client, PROXY_PAUSE_OUTPUT, false);
 }
 
-static void connect_run(struct session *session, const struct proto_pulsar_connect *connect) {
+static void connect_handle(struct session *session, const struct proto_pulsar_connect *connect) {
     struct proxy_client *client = &session->client;
     session->has_connected = true;
     if (connect->protocol_version < PROTOCOL_VERSION_MIN)
@@ -153,9 +153,9 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     rt_err err = proxy_frame_decode(bytes, &arena, &command);
     session->awaits_input = false;
     if (!err && !session->has_connected && command.type == PROTO_PULSAR_CONNECT)
-        connect_run(session, &command.connect);
+        connect_handle(session, &command.connect);
     else if (session->lookups && (!err || err == RT_EUNSUPPORTED))
-        command_run(session, err ? NULL : &command, bytes);
+        command_handle(session, err ? NULL : &command, bytes);
     else
         rt_conn_close(conn, RT_EPROTO);
     rt_arena_fini(&arena);
@@ -173,7 +173,7 @@ static void on_full(struct rt_conn *conn) {
 
 static void on_drained(struct rt_conn *conn) {
     struct session *session = session_of(conn);
-    if (is_relaying(session)) return proxy_relay_client_drained(&session->tunnel.relay);
+    if (is_relaying(session)) return proxy_relay_on_client_drained(&session->tunnel.relay);
     proxy_client_pause(&session->client, PROXY_PAUSE_OUTPUT, false);
 }
 
@@ -181,7 +181,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     struct session *session = session_of(conn);
     rt_log_debug("proxy", "client left peer=%s err=%s", rt_conn_peer(conn), rt_err_name(why));
     lookups_end(session);
-    proxy_tunnel_client_closed(&session->tunnel);
+    proxy_tunnel_on_client_closed(&session->tunnel);
     proxy_client_forget_credentials(&session->client);
     proxy_client_drop(&session->client);
 }

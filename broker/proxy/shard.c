@@ -16,7 +16,7 @@ void proxy_count(const struct proxy_shard *shard, enum proxy_counter counter, ui
     rt_counter_add(&shard->site->metrics.counters[counter], count);
 }
 
-static void broadcast_step(struct rt_task *task) {
+static void broadcast_visit_next(struct rt_task *task) {
     struct proxy_broadcast *broadcast = rt_container_of(task, struct proxy_broadcast, task);
     struct proxy_shard *home = broadcast->home, *shards = home->site->shards;
     if (broadcast->next == broadcast->end) {
@@ -34,6 +34,6 @@ void proxy_broadcast_start(struct proxy_broadcast *broadcast, struct proxy_shard
     broadcast->next = 0;
     broadcast->end = count;
     proxy_shard_hold(home);
-    rt_task_init(&broadcast->task, broadcast_step, "proxy.tour");
+    rt_task_init(&broadcast->task, broadcast_visit_next, "proxy.tour");
     rt_post(home->site->shards[0].loop, &broadcast->task);
 }

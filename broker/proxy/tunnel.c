@@ -119,7 +119,7 @@ static void on_link_closed(struct proxy_link *link, enum proto_pulsar_server_err
                            const char *why) {
     struct proxy_tunnel *tunnel = tunnel_of(link);
     struct tunnel_setup *setup = tunnel->setup;
-    if (tunnel->state == PROXY_TUNNEL_RELAYING) return proxy_relay_broker_closed(&tunnel->relay);
+    if (tunnel->state == PROXY_TUNNEL_RELAYING) return proxy_relay_on_broker_closed(&tunnel->relay);
     bool is_greeting = tunnel->state == PROXY_TUNNEL_GREETING;
     setup->is_link_open = false;
     if (!rt_conn_is_open(&setup->client->conn)) return;
@@ -136,7 +136,7 @@ static void on_bytes(struct proxy_link *link, const struct rt_frame *piece) {
 }
 
 static void on_drained(struct proxy_link *link) {
-    proxy_relay_broker_drained(&tunnel_of(link)->relay);
+    proxy_relay_on_broker_drained(&tunnel_of(link)->relay);
 }
 
 static const struct proxy_link_events link_events = {.is_tunnel = true,
@@ -278,9 +278,9 @@ void proxy_tunnel_prepare(struct proxy_tunnel *tunnel, struct proxy_client *clie
     rt_list_init(&setup->query.link);
 }
 
-void proxy_tunnel_client_closed(struct proxy_tunnel *tunnel) {
+void proxy_tunnel_on_client_closed(struct proxy_tunnel *tunnel) {
     struct tunnel_setup *setup = tunnel->setup;
-    if (!setup) return proxy_relay_client_closed(&tunnel->relay);
+    if (!setup) return proxy_relay_on_client_closed(&tunnel->relay);
     proxy_query_cancel(&setup->query);
     if (setup->is_link_open) rt_conn_close(&tunnel->relay.link.conn, RT_ECANCELED);
 }

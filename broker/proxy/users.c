@@ -4,7 +4,7 @@
 
 enum { QUESTION_MS = 5000 };
 
-static void on_answer(struct rt_http_client *http, rt_err err) {
+static void on_reply(struct rt_http_client *http, rt_err err) {
     struct proxy_users *self = rt_container_of(http, struct proxy_users, http);
     struct rt_http_response response = http->response;
     struct rt_why why = {{0}};
@@ -44,14 +44,14 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
     rt_buf_fini(&headers);
 }
 
-static void ask(struct broker_user_mirror *mirror, const char *question) {
+static void query_send(struct broker_user_mirror *mirror, const char *question) {
     struct proxy_users *self = rt_container_of(mirror, struct proxy_users, mirror);
     rt_buf_clear(&self->target);
     rt_buf_print(&self->target, BROKER_USER_MIRROR_PATH "?buckets=%s%c", question, 0);
     client_credentials_get(self->shard->credentials, &self->credentials, on_credentials);
 }
 
-static void cancel(struct broker_user_mirror *mirror) {
+static void query_cancel(struct broker_user_mirror *mirror) {
     struct proxy_users *self = rt_container_of(mirror, struct proxy_users, mirror);
     if (!client_credentials_cancel(&self->credentials)) return rt_http_client_cancel(&self->http);
     broker_user_mirror_answer(mirror, RT_ECANCELED, "", RT_BYTES(NULL, 0));
@@ -60,9 +60,9 @@ static void cancel(struct broker_user_mirror *mirror) {
 void proxy_users_start(struct proxy_users *self, struct proxy_shard *first) {
     const struct broker_auth *auth = first->site->auth;
     if (!broker_auth_takes_passwords(auth)) return;
-    *self = (struct proxy_users){.mirror = {.ask = ask, .cancel = cancel},
+    *self = (struct proxy_users){.mirror = {.ask = query_send, .cancel = query_cancel},
                                  .shard = first,
-                                 .http.done = on_answer,
+                                 .http.done = on_reply,
                                  .host = rt_random_u64(rt_loop_random(first->loop))};
     proxy_shard_hold(first);
     broker_user_mirror_start(&self->mirror, broker_auth_tables(auth));

@@ -30,14 +30,14 @@ static void status_reply(struct status_call *self) {
     rt_http_reply(proxy_call_end(&self->call), 200, "text/plain", RT_BYTES_LITERAL("OK"));
 }
 
-static void status_file_find(struct rt_work *work) {
+static void status_file_check(struct rt_work *work) {
     struct status_call *self = rt_container_of(work, struct status_call, work);
     const char *path = self->call.shard->site->config->shared.status_file;
     if (rt_path_exists_now(rt_loop_machine(work->loop), path, &self->is_there))
         self->is_there = false;
 }
 
-static void status_file_found(struct rt_work *work) {
+static void on_status_file_checked(struct rt_work *work) {
     status_reply(rt_container_of(work, struct status_call, work));
 }
 
@@ -47,7 +47,8 @@ static void get_status(struct rt_http_request *request) {
         proxy_call_new(shard, request, sizeof(struct status_call)), struct status_call, call);
     self->is_there = !shard->site->config->shared.status_file[0];
     if (self->is_there) return status_reply(self);
-    rt_work_submit(&self->work, shard->loop, status_file_find, status_file_found, "proxy.status");
+    rt_work_submit(&self->work, shard->loop, status_file_check, on_status_file_checked,
+                   "proxy.status");
 }
 
 // METRICS AND STATISTICS
@@ -117,7 +118,7 @@ static void parsing_refuse(struct proxy_call *call) {
     proxy_call_refuse(call, 412, "This needs proxyLogLevel, but the proxy does not parse tunnels");
 }
 
-static void any_parsing(struct rt_http_request *request) {
+static void any_needing_parser(struct rt_http_request *request) {
     proxy_call_authenticate(proxy_call_new(shard_of(request), request, sizeof(struct proxy_call)),
                             parsing_refuse);
 }
@@ -154,9 +155,9 @@ static const struct rt_http_route statistics[] = {
     {"GET", "/metrics", get_metrics, "Metrics for Prometheus"},
     {"GET", "/metrics/", get_metrics, "Metrics for Prometheus"},
     {"GET", "/proxy-stats/connections", get_connections, "The open tunnels"},
-    {"GET", "/proxy-stats/topics", any_parsing, "Not supported"},
-    {"*", "/proxy-stats/logging", any_parsing, "Not supported"},
-    {"*", "/proxy-stats/logging/:level", any_parsing, "Not supported"},
+    {"GET", "/proxy-stats/topics", any_needing_parser, "Not supported"},
+    {"*", "/proxy-stats/logging", any_needing_parser, "Not supported"},
+    {"*", "/proxy-stats/logging/:level", any_needing_parser, "Not supported"},
 };
 static const struct rt_http_route websockets = {"GET", "/ws/*", any_websocket, "WebSockets"};
 #define COUNT_OF(table) (sizeof(table) / sizeof((table)[0]))

@@ -40,7 +40,7 @@ static void on_forwarded(struct rt_http_forward *forward, rt_err err) {
 }
 
 // Checks the limits. If one is exceeded, refuses the call and returns false.
-static bool limits_pass(struct forward_call *self) {
+static bool limits_admit(struct forward_call *self) {
     struct proxy_site *site = self->call.shard->site;
     self->budget = self->is_websocket ? &site->connections : &site->web_requests;
     if (self->call.shard->is_stopping)
@@ -59,7 +59,7 @@ static bool limits_pass(struct forward_call *self) {
 
 static void forward_start(struct proxy_call *call) {
     struct forward_call *self = self_of(call);
-    if (!limits_pass(self)) return;
+    if (!limits_admit(self)) return;
     proxy_count(call->shard, PROXY_FORWARDS, 1);
     rt_list_push_back(&call->shard->calls, &self->node);
     self->forward.done = on_forwarded;
@@ -115,7 +115,7 @@ static void on_credentials(struct client_credentials_request *request, rt_err er
 
 // A client's token or password goes to the broker as it is. A client that has its role from a
 // certificate or from anonymousUserRole is vouched for with the proxy's credentials.
-static void admin_run(struct proxy_call *call) {
+static void admin_request_start(struct proxy_call *call) {
     struct forward_call *self = self_of(call);
     if (!call->role) return forward_start(call);
     self->options.headers =
@@ -130,7 +130,7 @@ void proxy_forward_admin(struct proxy_shard *shard, struct rt_http_request *requ
     struct forward_call *self =
         call_new(shard, request, goes_to_workers ? config->workers_web : config->brokers_web);
     self->options.follows_redirects = true;
-    proxy_call_authenticate(&self->call, admin_run);
+    proxy_call_authenticate(&self->call, admin_request_start);
 }
 
 // OTHER ROUTES. Their servers may ignore X-Original-Principal, as the WebSockets of Apache's

@@ -62,7 +62,7 @@ static char *text_of(const json_t *json, const char *name, size_t size_max) {
     return rt_strdup(json_string_value(text));
 }
 
-static struct broker_definition_here here_read(const json_t *here) {
+static struct broker_definition_here local_state_read(const json_t *here) {
     return (struct broker_definition_here){
         .base = number_of(here, "base"),
         .next = number_of(here, "next"),
@@ -97,7 +97,7 @@ rt_err broker_definition_read(const json_t *json, bool is_stored, struct broker_
     for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX; i++)
         self->former[i] = json_integer_value(json_array_get(json_object_get(json, "former"), i));
     if (!is_stored) return RT_OK;
-    self->here = here_read(json_object_get(json, "here"));
+    self->here = local_state_read(json_object_get(json, "here"));
     self->local_ms = number_of(json_object_get(json, "here"), "ms");
     return RT_OK;
 }
@@ -175,12 +175,13 @@ void broker_definition_change(struct broker_definition *self, enum broker_defini
 
 // WHAT TRAVELS, AND WHERE
 
-bool broker_definition_kind_travels(const json_t *options, const char *kind, bool is_optional) {
+bool broker_definition_kind_is_replicated(const json_t *options, const char *kind,
+                                          bool is_optional) {
     return !rt_json_has_text(json_object_get(options, "exclude"), kind) &&
            (!is_optional || rt_json_has_text(json_object_get(options, "include"), kind));
 }
 
-json_t *broker_definition_partners(const json_t *space, const char *cluster) {
+json_t *broker_definition_peer_clusters(const json_t *space, const char *cluster) {
     const json_t *listed = json_object_get(space, "replication_clusters");
     json_t *others = json_array();
     size_t count = rt_json_has_text(listed, cluster) ? json_array_size(listed) : 0;

@@ -85,9 +85,10 @@ bool broker_definition_is_newer(const struct broker_definition *a,
 void broker_definition_change(struct broker_definition *self, enum broker_definition_form form,
                               json_t *value, const char *cluster, int64_t now_ms);
 
-bool broker_definition_kind_travels(const json_t *options, const char *kind, bool is_optional);
+bool broker_definition_kind_is_replicated(const json_t *options, const char *kind,
+                                          bool is_optional);
 // Returns the other clusters in a namespace's record, if it lists this one. Never NULL.
-json_t *broker_definition_partners(const json_t *space, const char *cluster);
+json_t *broker_definition_peer_clusters(const json_t *space, const char *cluster);
 // Whether a topic's own list of clusters is empty, or has all these partners of its namespace.
 bool broker_definition_list_covers(const json_t *listed, const json_t *partners);
 

@@ -44,7 +44,7 @@ json_t *broker_deletion_of_record(struct rt_bytes record) {
 
 // The number of replicas depends on a cluster's bookies, and the source's retention is only set on
 // a copy.
-static bool is_shared(const char *key) {
+static bool is_shared_property(const char *key) {
     if (strcmp(key, "kafka.replication.factor") == 0) return false;
     if (strcmp(key, "kafka.source.retention.ms") == 0) return false;
     return strncmp(key, "kafka.", 6) == 0 || strncmp(key, "queue.", 6) == 0 ||
@@ -55,7 +55,7 @@ json_t *broker_topic_shared_properties(json_t *properties) {
     json_t *shared = json_object(), *value;
     const char *key;
     json_object_foreach(properties, key, value) {
-        if (is_shared(key) && json_is_string(value))
+        if (is_shared_property(key) && json_is_string(value))
             json_object_set_new(shared, key, json_copy(value));
     }
     return shared;

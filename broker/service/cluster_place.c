@@ -65,7 +65,7 @@ static void custody_wait_end(struct place_search *self) {
     rt_timer_after(&self->step, 0);
 }
 
-static void on_custody(struct offload_custody_watch *watch) {
+static void on_custody_changed(struct offload_custody_watch *watch) {
     custody_wait_end(rt_container_of(watch, struct place_search, custody));
 }
 
@@ -73,7 +73,7 @@ static void on_service_close(struct broker_service_hook *hook) {
     custody_wait_end(rt_container_of(hook, struct place_search, hook));
 }
 
-static void on_step(struct rt_timer *timer) {
+static void search_fire(struct rt_timer *timer) {
     struct place_search *self = rt_container_of(timer, struct place_search, step);
     if (!self->query || broker_service_is_stopping(self->service))
         return search_end(self, RT_ECANCELED);
@@ -87,7 +87,7 @@ static void on_step(struct rt_timer *timer) {
                          &self->wait);
 }
 
-void broker_place_note(struct broker_service *service) {
+void broker_place_share_custody(struct broker_service *service) {
     offload_custody_share(service->topics->storage->offload);
 }
 
@@ -98,12 +98,12 @@ void broker_place_query_start(struct broker_place_query *query, struct broker_se
     self->query = query;
     self->service = service;
     self->wait.done = on_read;
-    self->custody.changed = on_custody;
+    self->custody.changed = on_custody_changed;
     rt_list_init(&self->custody.link);
     self->hook.close = on_service_close;
     memcpy(self->space, space, size);
     broker_service_ref(service);
-    rt_timer_init(&self->step, service->loop, on_step, "service.place");
+    rt_timer_init(&self->step, service->loop, search_fire, "service.place");
     rt_timer_after(&self->step, 0);
 }
 

@@ -16,7 +16,7 @@ struct broker_cluster_place {
 // Called when a listener that needs the cluster's place starts. Lets the cluster record where its
 // metadata is, so that a copy in another place does not count as alone
 // (broker/storage/offload/custody.h).
-void broker_place_note(struct broker_service *service);
+void broker_place_share_custody(struct broker_service *service);
 
 struct broker_place_query {
     // Called once in a later turn. Fails with RT_ENOTFOUND if the namespace does not exist, or is

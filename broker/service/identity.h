@@ -241,7 +241,7 @@ bool broker_principal_was_blocked(struct broker_principal *principal);
 // Records that the client's requests have held the loop for `spent_ns` since `began_ns`. Returns
 // for how long the client should not be read, so that slow requests of a role take at most half of
 // the loop's time.
-uint64_t broker_principal_spend(struct broker_principal *principal, uint64_t began_ns,
-                                uint64_t spent_ns);
+uint64_t broker_principal_charge_time(struct broker_principal *principal, uint64_t began_ns,
+                                      uint64_t spent_ns);
 
 #endif

@@ -150,7 +150,7 @@ static void on_verdict(struct rt_task *task) {
     connection->decided(connection);
 }
 
-static void on_ticket(struct rt_task *task) {
+static void on_ticket_arrived(struct rt_task *task) {
     struct broker_connection_ticket *ticket =
         rt_container_of(task, struct broker_connection_ticket, task);
     ticket_enter(ticket);
@@ -178,7 +178,7 @@ enum broker_connection_verdict broker_connection_admit(struct broker_connection 
         return verdict_count(connection, listener, loop, ticket->refusal);
     }
     connection->is_pending = true;
-    rt_task_init(&ticket->task, on_ticket, "broker.client_came");
+    rt_task_init(&ticket->task, on_ticket_arrived, "broker.client_came");
     rt_post(gate->loop, &ticket->task);
     return BROKER_CONNECTION_PENDING;
 }
@@ -238,7 +238,7 @@ static void dismissals_continue(struct rt_task *task) {
     rt_post(is_done ? order->gate->loop : order->loop, task);
 }
 
-static void on_order(struct rt_task *task) {
+static void on_order_arrived(struct rt_task *task) {
     struct gate_order *order = rt_container_of(task, struct gate_order, task);
     struct broker_gate_loop *own = &order->gate->loops[rt_loop_index(order->loop)];
     own->is_aside = order->is_aside;
@@ -255,7 +255,7 @@ void broker_connection_gate_step_aside(struct broker_connection_gate *gate, bool
         *order = (struct gate_order){
             .gate = gate, .loop = rt_machine_loop(machine, i), .is_aside = is_aside};
         gate->tickets++;
-        rt_task_init(&order->task, on_order, "broker.gate_order");
+        rt_task_init(&order->task, on_order_arrived, "broker.gate_order");
         rt_post(order->loop, &order->task);
     }
 }

@@ -80,7 +80,7 @@ void broker_region_watch_refresh(struct broker_region_watch *watch) {
                          rt_bytes_skip(watch->space, tenant_size + 1), &reading->wait);
 }
 
-static void on_retry(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     broker_region_watch_refresh(rt_container_of(timer, struct broker_region_watch, retry));
 }
 
@@ -89,7 +89,7 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
     watch->service = service;
     watch->space = space;
     watch->inner.changed = on_changed;
-    rt_timer_init(&watch->retry, service->loop, on_retry, "service.region");
+    rt_timer_init(&watch->retry, service->loop, retry_fire, "service.region");
     watch_add(service, &watch->inner);
     broker_region_watch_refresh(watch);
 }
@@ -114,7 +114,7 @@ struct topic_reading {
     struct rt_timer limit;
 };
 
-static void ask_answer(struct topic_reading *self, rt_err err, bool replicates) {
+static void query_reply(struct topic_reading *self, rt_err err, bool replicates) {
     struct broker_region_ask *ask = self->ask;
     if (!ask) return;
     self->ask = NULL;
@@ -124,13 +124,13 @@ static void ask_answer(struct topic_reading *self, rt_err err, bool replicates) 
 }
 
 static void topic_reading_end(struct topic_reading *self, rt_err err, bool replicates) {
-    ask_answer(self, err, replicates);
+    query_reply(self, err, replicates);
     broker_service_unref(self->service);
     rt_free(self);
 }
 
-static void on_limit(struct rt_timer *timer) {
-    ask_answer(rt_container_of(timer, struct topic_reading, limit), RT_ETIMEDOUT, false);
+static void timeout_fire(struct rt_timer *timer) {
+    query_reply(rt_container_of(timer, struct topic_reading, limit), RT_ETIMEDOUT, false);
 }
 
 static rt_err clusters_count(struct rt_bytes policies, const char *key, size_t *count) {
@@ -156,8 +156,8 @@ static void topic_policies_read(struct topic_reading *self) {
     topic_policies_get(policies, self->service->loop, &self->ask->topic, &self->policies);
 }
 
-static void on_topic_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                           rt_err err) {
+static void on_topic_namespace(struct broker_namespace_wait *wait,
+                               const struct broker_namespace *space, rt_err err) {
     struct topic_reading *self = rt_container_of(wait, struct topic_reading, space);
     if (err) return topic_reading_end(self, err == RT_ENOTFOUND ? RT_OK : err, false);
     if (space->settings.replicates) return topic_reading_end(self, RT_OK, true);
@@ -183,9 +183,9 @@ void broker_region_ask(struct broker_service *service, struct broker_region_ask 
     struct topic_reading *self = RT_NEW(struct topic_reading);
     self->service = service;
     self->ask = ask;
-    self->space.done = on_topic_space;
+    self->space.done = on_topic_namespace;
     broker_service_ref(service);
-    rt_timer_init(&self->limit, service->loop, on_limit, "broker.region_ask");
+    rt_timer_init(&self->limit, service->loop, timeout_fire, "broker.region_ask");
     rt_timer_after(&self->limit, ASK_LIMIT_MS * RT_NS_PER_MS);
     rt_task_init(&self->start, topic_reading_start, "broker.region_ask");
     rt_defer(service->loop, &self->start);

@@ -27,7 +27,7 @@ struct broker_record_watch {
                  const struct broker_topic_record *record);
     // Called at most once after a successful `read`: the record may have changed. May be NULL.
     void (*changed)(struct broker_record_watch *watch);
-    bool awaits_space;  // `read` succeeds only when broker_survey_space_properties() knows them
+    bool awaits_space;  // `read` succeeds only when broker_survey_namespace_properties() knows them
     // The topic matters only if a consumer has subscribed to all its partitions in this cluster.
     // Then RT_ENOTFOUND does not wait for a shared configuration store.
     bool only_if_subscribed;
@@ -46,9 +46,9 @@ struct broker_wholes_query {
                  size_t count);
     struct wholes_search *search;  // private
 };
-void broker_survey_wholes(struct broker_service *service, const char *space,
-                          struct broker_wholes_query *query);
-void broker_survey_wholes_abandon(struct broker_wholes_query *query);
+void broker_survey_topic_names(struct broker_service *service, const char *space,
+                               struct broker_wholes_query *query);
+void broker_survey_topic_names_abandon(struct broker_wholes_query *query);
 
 // WHAT THE TOPICS OF A NAMESPACE INHERIT
 
@@ -70,12 +70,12 @@ void broker_survey_defaults(struct broker_service *service, const struct broker_
 
 // Returns the properties of a topic's namespace as this loop has read them last, valid during this
 // turn. NULL if it has none, or neither broker_survey_defaults nor a record watch has read it.
-json_t *broker_survey_space_properties(const struct broker_service *service,
-                                       const struct broker_name *name);
+json_t *broker_survey_namespace_properties(const struct broker_service *service,
+                                           const struct broker_name *name);
 // Whether the topic's namespace is known not to exist, after a watch with `awaits_space` has found
 // no topic.
-bool broker_survey_lacks_space(const struct broker_service *service,
-                               const struct broker_name *name);
+bool broker_survey_lacks_namespace(const struct broker_service *service,
+                                   const struct broker_name *name);
 
 // THE OWNERS OF MANY PARTITIONS, with one owner query for each bundle. Free bundles get an owner.
 

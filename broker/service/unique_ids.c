@@ -25,7 +25,7 @@ struct broker_unique_ids {
 
 static void record_read(struct broker_unique_ids *self);
 
-static void waiting_answer(struct broker_unique_ids *self) {
+static void waiters_reply(struct broker_unique_ids *self) {
     for (struct rt_list *node; (node = rt_list_pop_front(&self->waiting));) {
         struct broker_unique_id *request = rt_container_of(node, struct broker_unique_id, link);
         request->done(request, self->next < self->end ? self->next++ : -1);
@@ -35,7 +35,7 @@ static void waiting_answer(struct broker_unique_ids *self) {
 
 static void reservation_end(struct broker_unique_ids *self) {
     struct broker_service *service = self->service;
-    waiting_answer(self);
+    waiters_reply(self);
     self->is_reserving = false;
     rt_arena_fini(&self->arena);
     if (self->is_closed) rt_free(self);
@@ -91,10 +91,10 @@ static void record_read(struct broker_unique_ids *self) {
 
 static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     (void)err;  // it has no limit of time
-    waiting_answer(rt_container_of(deadline, struct broker_unique_ids, deadline));
+    waiters_reply(rt_container_of(deadline, struct broker_unique_ids, deadline));
 }
 
-void broker_unique_id_take(struct broker_unique_ids *self, struct broker_unique_id *request) {
+void broker_unique_id_allocate(struct broker_unique_ids *self, struct broker_unique_id *request) {
     if (self->next < self->end) return request->done(request, self->next++);
     if (broker_service_is_stopping(self->service)) return request->done(request, -1);
     if (rt_list_is_empty(&self->waiting))

@@ -13,10 +13,11 @@ struct broker_unique_ids;
 struct broker_unique_ids *broker_unique_ids_open(struct broker_service *service, const char *path);
 
 struct broker_unique_id {
-    // Runs once, perhaps before broker_unique_id_take() returns. `id` is -1 if there is none now.
+    // Runs once, perhaps before broker_unique_id_allocate() returns. `id` is -1 if there is none
+    // now.
     void (*done)(struct broker_unique_id *request, int64_t id);
     struct rt_list link;  // private
 };
-void broker_unique_id_take(struct broker_unique_ids *self, struct broker_unique_id *request);
+void broker_unique_id_allocate(struct broker_unique_ids *self, struct broker_unique_id *request);
 
 #endif

@@ -17,7 +17,7 @@ const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
 
 // THE SURVEY
 
-static void acl_keep(struct standby_follower *self) {
+static void acl_remember(struct standby_follower *self) {
     static const struct proto_zk_acl anybody = {
         PROTO_ZK_PERM_ALL, {{(const uint8_t *)"world", 5}, {(const uint8_t *)"anyone", 6}}};
     const struct backup_node *root = backup_tree_find(&self->tree, BROKER_TOPICS_ROOT);
@@ -26,8 +26,8 @@ static void acl_keep(struct standby_follower *self) {
                                   : (struct proto_zk_acls){.items = &anybody, .count = 1};
 }
 
-static rt_err local_ledger_note(struct standby_follower *self, int64_t id,
-                                const struct backup_node *node, struct rt_arena *arena) {
+static rt_err local_ledger_record(struct standby_follower *self, int64_t id,
+                                  const struct backup_node *node, struct rt_arena *arena) {
     struct proto_ledger_metadata metadata;
     const rt_err err =
         proto_ledger_metadata_decode(rt_buf_bytes(&node->data), arena, &metadata, &self->why);
@@ -45,19 +45,20 @@ static rt_err local_ledger_note(struct standby_follower *self, int64_t id,
     return RT_OK;
 }
 
-rt_err standby_survey_note(struct standby_follower *self) {
+rt_err standby_local_ledgers_index(struct standby_follower *self) {
     struct rt_arena arena = {0};
     struct standby_copy *copy, *next;
     rt_err err = RT_OK;
-    acl_keep(self);
+    acl_remember(self);
     for (copy = self->copies.table; copy; copy = copy->hh.next) copy->is_present = false;
     for (const struct backup_node *node = self->tree.nodes; node && !err; node = node->hh.next) {
         int64_t id;
         if (node->exists &&
             standby_path_is_ledger(rt_bytes_of(node->path), self->pair->access.root, &id))
-            err = local_ledger_note(self, id, node, &arena);
+            err = local_ledger_record(self, id, node, &arena);
         if (node->exists)
-            standby_probe_note(self->pair, rt_bytes_of(node->path), rt_buf_bytes(&node->data));
+            standby_probe_offer_topic(self->pair, rt_bytes_of(node->path),
+                                      rt_buf_bytes(&node->data));
         rt_arena_clear(&arena);
     }
     rt_arena_fini(&arena);
@@ -70,7 +71,7 @@ rt_err standby_survey_note(struct standby_follower *self) {
 
 // NODES
 
-static int32_t creates_of(const struct proto_zk_stat *stat) {
+static int32_t child_create_count(const struct proto_zk_stat *stat) {
     return (int32_t)(((uint32_t)stat->cversion + (uint32_t)stat->children) / 2);
 }
 
@@ -78,7 +79,7 @@ static bool is_same_node(const struct backup_node *local, const struct backup_re
     const struct proto_zk_stat *a = &local->stat, *b = &node->stat;
     return a->czxid == b->czxid && a->mzxid == b->mzxid && a->pzxid == b->pzxid &&
            a->version == b->version && a->aversion == b->aversion && a->ctime_ms == b->ctime_ms &&
-           a->mtime_ms == b->mtime_ms && creates_of(a) == creates_of(b) &&
+           a->mtime_ms == b->mtime_ms && child_create_count(a) == child_create_count(b) &&
            rt_bytes_equal(rt_buf_bytes(&local->data), node->data);
 }
 
@@ -102,17 +103,17 @@ static rt_err node_compare(struct standby_follower *self, const struct standby_c
     if (change->kind == STANDBY_NODE_GONE &&
         standby_has_bug(self->pair, STANDBY_BUG_SKIPS_DELETIONS))
         return RT_OK;
-    if (change->kind == STANDBY_NODE) standby_probe_note(self->pair, node->path, node->data);
+    if (change->kind == STANDBY_NODE) standby_probe_offer_topic(self->pair, node->path, node->data);
     if (!local || !is_same_node(local, node)) standby_change_write(&self->changes, change);
     return RT_OK;
 }
 
-static void ledger_delete_note(struct standby_follower *self, int64_t id, struct rt_arena *arena) {
+static void ledger_delete_write(struct standby_follower *self, int64_t id, struct rt_arena *arena) {
     standby_gone_write(&self->changes, rt_bytes_of(standby_ledger_path(self, id, arena)));
 }
 
 // After a switch, an open ledger of another program is in this cluster only, so it stays.
-static void leftovers_note(struct standby_follower *self, struct rt_arena *arena) {
+static void leftover_deletes_write(struct standby_follower *self, struct rt_arena *arena) {
     const bool is_seed = !self->pair->stored.complete.number;
     rt_list_each (link, &self->tree.changes) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, change);
@@ -122,14 +123,14 @@ static void leftovers_note(struct standby_follower *self, struct rt_arena *arena
     }
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
         if (!copy->is_present && (is_seed || !copy->is_own))
-            ledger_delete_note(self, copy->complete.id, arena);
+            ledger_delete_write(self, copy->complete.id, arena);
         rt_arena_clear(arena);
     }
 }
 
 // LEDGERS
 
-static rt_err conflict(struct standby_follower *self, int64_t id, const char *how) {
+static rt_err conflict_error(struct standby_follower *self, int64_t id, const char *how) {
     return rt_why_set(&self->why, RT_EEXIST,
                       "this cluster's ledger %" PRId64
                       " %s, so it cannot follow the primary; "
@@ -147,7 +148,7 @@ static rt_err ledger_shorten(struct standby_follower *self, struct standby_copy 
     struct rt_buf data = {0};
     if (!node ||
         proto_ledger_metadata_decode(rt_buf_bytes(&node->data), arena, &metadata, &self->why))
-        return conflict(self, end.id, "is at another path");
+        return conflict_error(self, end.id, "is at another path");
     metadata.state = PROTO_LEDGER_CLOSED;
     metadata.last_entry = end.last_entry;
     metadata.length = end.length;
@@ -169,15 +170,16 @@ static rt_err settled_compare(struct standby_follower *self, struct standby_copy
                               const struct standby_change *change, struct rt_arena *arena) {
     const struct ledger_cut_end end = change->end;
     const bool is_seed = self->head.is_whole && !self->pair->stored.complete.number;
-    if (!change->is_closed) return conflict(self, end.id, "is no copy of the primary's open one");
+    if (!change->is_closed)
+        return conflict_error(self, end.id, "is no copy of the primary's open one");
     if (copy->is_closed && copy->written.last_entry == end.last_entry) return RT_OK;
     if (is_seed && (copy->is_own || copy->written.last_entry > end.last_entry))
         return ledger_shorten(self, copy, end, arena);
-    return conflict(self, end.id, "has another end than the primary's");
+    return conflict_error(self, end.id, "has another end than the primary's");
 }
 
-static rt_err original_note(struct standby_follower *self, const struct standby_change *change,
-                            struct rt_arena *arena, struct standby_copy **found) {
+static rt_err original_record(struct standby_follower *self, const struct standby_change *change,
+                              struct rt_arena *arena, struct standby_copy **found) {
     const int64_t id = change->end.id;
     struct proto_ledger_metadata metadata;
     *found = standby_copy_find(&self->copies, id);
@@ -186,7 +188,7 @@ static rt_err original_note(struct standby_follower *self, const struct standby_
         return rt_why_prefix(&self->why, RT_ECORRUPT, "the primary's ledger %" PRId64, id);
     const uint64_t identity = standby_identity_of(&metadata);
     if (*found)
-        return (*found)->identity == identity ? RT_OK : conflict(self, id, "is another one");
+        return (*found)->identity == identity ? RT_OK : conflict_error(self, id, "is another one");
     *found = standby_copy_add(&self->copies, id);
     (*found)->identity = identity;
     rt_buf_append(&(*found)->metadata, change->node.data);
@@ -197,12 +199,12 @@ static rt_err original_note(struct standby_follower *self, const struct standby_
 static rt_err ledger_compare(struct standby_follower *self, const struct standby_change *change,
                              struct rt_arena *arena) {
     struct standby_copy *copy;
-    const rt_err err = original_note(self, change, arena, &copy);
+    const rt_err err = original_record(self, change, arena, &copy);
     if (err) return err;
     copy->is_present = true;
     if (copy->is_closed || copy->is_own) return settled_compare(self, copy, change, arena);
     if (change->end.last_entry < copy->written.last_entry)
-        return conflict(self, change->end.id, "is longer than the primary's");
+        return conflict_error(self, change->end.id, "is longer than the primary's");
     copy->target = change->end;
     copy->closes = change->is_closed && !copy->is_in_complete_cut;
     if (!copy->closes) standby_end_write(&self->changes, change->end, change->is_closed);
@@ -216,7 +218,7 @@ static rt_err change_compare(struct standby_follower *self, const struct standby
     if (change->kind == STANDBY_LEDGER) return ledger_compare(self, change, arena);
     if (change->kind != STANDBY_LEDGER_GONE) return node_compare(self, change, arena);
     if (standby_copy_find(&self->copies, change->end.id))
-        ledger_delete_note(self, change->end.id, arena);
+        ledger_delete_write(self, change->end.id, arena);
     return RT_OK;
 }
 
@@ -249,7 +251,7 @@ rt_err standby_compare(struct standby_follower *self, struct rt_reader r) {
     }
     if (!err && !rt_reader_done(&r))
         err = rt_why_set(&self->why, RT_ECORRUPT, "a cut has arrived damaged");
-    if (!err && self->head.is_whole) leftovers_note(self, &arena);
+    if (!err && self->head.is_whole) leftover_deletes_write(self, &arena);
     rt_arena_fini(&arena);
     return err;
 }

@@ -67,7 +67,7 @@ uint64_t standby_identity_of(const struct proto_ledger_metadata *metadata) {
 
 // THE RUN
 
-static void advance(struct standby_copies *self);
+static void copies_advance(struct standby_copies *self);
 
 static void fail(struct standby_copies *self, rt_err err, const struct rt_why *why) {
     if (self->err) return;
@@ -83,14 +83,15 @@ bool standby_copies_have_work(const struct standby_copies *self) {
     return !rt_list_is_empty(&self->queued);
 }
 
-static bool is_hungry(const struct standby_copy *copy) {
+static bool lacks_entries(const struct standby_copy *copy) {
     return copy->written.last_entry < copy->target.last_entry;
 }
 
 // Called when a step of the ledger has ended.
-static void copy_place(struct standby_copies *self, struct standby_copy *copy) {
-    if (copy->is_closed || (!is_hungry(copy) && !copy->closes)) return;
-    if (!copy->writer || !is_hungry(copy)) return rt_list_push_front(&self->queued, &copy->work);
+static void copy_enqueue(struct standby_copies *self, struct standby_copy *copy) {
+    if (copy->is_closed || (!lacks_entries(copy) && !copy->closes)) return;
+    if (!copy->writer || !lacks_entries(copy))
+        return rt_list_push_front(&self->queued, &copy->work);
     rt_list_push_back(&self->hungry, &copy->work);
     self->hungry_count++;
 }
@@ -115,12 +116,12 @@ static void on_opened(struct ledger_open *open, rt_err err) {
         writer_free(copy);
         rt_buf_fini(&copy->metadata);
     }
-    if (copy->is_closed && (is_hungry(copy) || !copy->closes))
+    if (copy->is_closed && (lacks_entries(copy) || !copy->closes))
         fail(self, RT_ELOCKED, &(struct rt_why){"a copy is closed, and its original has grown"});
     rt_free(opening);
     self->openings--;
-    if (!err) copy_place(self, copy);
-    advance(self);
+    if (!err) copy_enqueue(self, copy);
+    copies_advance(self);
 }
 
 static void copy_open(struct standby_copies *self, struct standby_copy *copy) {
@@ -141,7 +142,7 @@ static void copy_open(struct standby_copies *self, struct standby_copy *copy) {
                                                  (unsigned)config->write_quorum,
                                                  (unsigned)config->ack_quorum},
                                        .preference = {original.write_quorum, original.ack_quorum},
-                                       .closes = copy->closes && !is_hungry(copy)};
+                                       .closes = copy->closes && !lacks_entries(copy)};
     struct opening *opening = RT_NEW(struct opening);
     opening->copies = self;
     opening->copy = copy;
@@ -186,7 +187,7 @@ static void worker_drop(struct worker *worker) {
     rt_arena_fini(&worker->arena);
     rt_free(worker);
     self->worker_count--;
-    advance(self);
+    copies_advance(self);
 }
 
 static void share_fail(struct share *share, rt_err err) {
@@ -219,10 +220,10 @@ static void share_append(struct share *share) {
         share->pending += !err;
     }
     if (share->pending) return;
-    if (!is_hungry(copy) && copy->written.length != copy->target.length)
+    if (!lacks_entries(copy) && copy->written.length != copy->target.length)
         share_fail(share, RT_ECORRUPT);
     if (share->has_failed) writer_free(copy);
-    if (!worker->copies->err) copy_place(worker->copies, copy);
+    if (!worker->copies->err) copy_enqueue(worker->copies, copy);
     worker_drop(worker);
 }
 
@@ -248,7 +249,7 @@ static void share_resume(struct rt_task *task) {
     share_append(rt_container_of(task, struct share, resumed));
 }
 
-static rt_err share_take(struct share *share, struct rt_reader *r) {
+static rt_err share_parse(struct share *share, struct rt_reader *r) {
     const struct standby_copy *copy = share->copy;
     const int64_t lacking = copy->target.last_entry - copy->written.last_entry;
     const struct backup_piece piece = {.entries = (uint32_t)backup_read_up_to(
@@ -271,7 +272,7 @@ static void on_fetched(struct standby_call *call, rt_err err) {
     if (!err) worker->body = rt_slice_copy(rt_loop_slabs(self->pair->loop), NULL, call->body);
     struct rt_reader r = rt_reader_over(rt_slice_bytes(worker->body));
     for (size_t i = 0; !err && i < worker->count; i++) {
-        if (share_take(&worker->shares[i], &r))
+        if (share_parse(&worker->shares[i], &r))
             err =
                 rt_why_set(&call->why, RT_ECORRUPT, "entries of ledger %" PRId64 " arrived damaged",
                            worker->shares[i].copy->target.id);
@@ -312,13 +313,13 @@ static void worker_start(struct standby_copies *self) {
 
 // CHOOSING THE WORK
 
-static void advance(struct standby_copies *self) {
+static void copies_advance(struct standby_copies *self) {
     struct rt_list *link;
     while (!self->err && self->openings < OPENINGS_MAX && self->hungry_count < HUNGRY_MAX &&
            (link = rt_list_pop_front(&self->queued))) {
         struct standby_copy *copy = rt_container_of(link, struct standby_copy, work);
-        if (copy->writer && (is_hungry(copy) || !copy->closes))
-            copy_place(self, copy);
+        if (copy->writer && (lacks_entries(copy) || !copy->closes))
+            copy_enqueue(self, copy);
         else
             copy_open(self, copy);
     }
@@ -332,8 +333,8 @@ static void advance(struct standby_copies *self) {
     self->done(self, self->err);
 }
 
-static void begun_run(struct rt_task *task) {
-    advance(rt_container_of(task, struct standby_copies, begun));
+static void deferred_advance(struct rt_task *task) {
+    copies_advance(rt_container_of(task, struct standby_copies, begun));
 }
 
 void standby_copies_run(struct standby_copies *self, int64_t cut) {
@@ -345,7 +346,7 @@ void standby_copies_run(struct standby_copies *self, int64_t cut) {
         const struct standby_copy *copy = rt_container_of(link, struct standby_copy, work);
         self->pair->bytes_behind += copy->target.length - copy->written.length;
     }
-    rt_task_init(&self->begun, begun_run, "standby.copies");
+    rt_task_init(&self->begun, deferred_advance, "standby.copies");
     rt_defer(self->pair->loop, &self->begun);
 }
 

@@ -131,7 +131,7 @@ static json_t *runs_describe(const struct standby_pair *pair) {
 }
 
 // Returns why no backup may begin, or NULL.
-static const char *hindrance_of(const struct standby_pair *pair) {
+static const char *refusal_reason(const struct standby_pair *pair) {
     if (pair->role.state == STANDBY_FENCED)
         return "a fenced cluster has no cut; `geminga region export` saves what only it has";
     if (pair->role.state != STANDBY_FOLLOWING)
@@ -150,8 +150,8 @@ void standby_drill_answer(struct standby_pair *pair, struct rt_http_request *req
         return json_reply(pair, request, runs_describe(pair));
     if (backup_request_read(&requested, body, &key))
         return standby_request_refuse(pair, request, 400, "%s", requested.why.text);
-    if (hindrance_of(pair))
-        return standby_request_refuse(pair, request, 409, "%s", hindrance_of(pair));
+    if (refusal_reason(pair))
+        return standby_request_refuse(pair, request, 409, "%s", refusal_reason(pair));
     if (backup_request_options(&requested, &pair->options.config->backup, &pair->backup_key,
                                &options) ||
         drill_begin(pair, &options, &requested.why))

@@ -15,8 +15,8 @@ struct derivation {
     struct rt_arena arena;
 };
 
-static void change_take(struct derivation *self, const struct standby_change *change,
-                        bool applies) {
+static void change_apply(struct derivation *self, const struct standby_change *change,
+                         bool applies) {
     const struct backup_record *node = &change->node;
     struct backup_tree *tree = &self->cut->tree;
     if (change->kind == STANDBY_LEDGER) {
@@ -31,13 +31,13 @@ static void change_take(struct derivation *self, const struct standby_change *ch
     }
 }
 
-static rt_err parts_take(struct derivation *self, int64_t first, int64_t next, bool applies) {
+static rt_err parts_apply(struct derivation *self, int64_t first, int64_t next, bool applies) {
     struct rt_buf bytes = {0};
     struct standby_change change;
     rt_err err = standby_journal_parts(&self->cut->tree, first, next, &bytes, &self->cut->why);
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&bytes));
     while (!err && standby_change_read(&r, &self->arena, &change)) {
-        change_take(self, &change, applies);
+        change_apply(self, &change, applies);
         rt_arena_clear(&self->arena);
     }
     if (!err && !rt_reader_done(&r))
@@ -49,7 +49,7 @@ static rt_err parts_take(struct derivation *self, int64_t first, int64_t next, b
 
 // A copy that is not in the cut is from the next cut. Damaged metadata are left for the backup's
 // plan to report.
-static void ledger_settle(struct derivation *self, struct backup_node *node, int64_t id) {
+static void ledger_fit_to_cut(struct derivation *self, struct backup_node *node, int64_t id) {
     const struct standby_copy *copy = standby_copy_find(&self->ends, id);
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
@@ -63,12 +63,12 @@ static void ledger_settle(struct derivation *self, struct backup_node *node, int
         node->exists = !managed_custom_value(&metadata, LEDGER_COPY_KEY).size;
 }
 
-static void ledgers_settle(struct derivation *self) {
+static void ledgers_fit_to_cut(struct derivation *self) {
     for (struct backup_node *node = self->cut->tree.nodes; node; node = node->hh.next) {
         int64_t id;
         if (node->exists &&
             standby_path_is_ledger(rt_bytes_of(node->path), self->cut->ledgers_root, &id))
-            ledger_settle(self, node, id);
+            ledger_fit_to_cut(self, node, id);
         rt_arena_clear(&self->arena);
     }
 }
@@ -81,9 +81,9 @@ rt_err standby_drill_derive(struct backup_cut *cut) {
         role->state != STANDBY_FOLLOWING || !role->complete.number)
         return rt_why_set(&cut->why, RT_EREFUSED, "this cluster is a standby no more");
     standby_copies_init(&self.ends);
-    rt_err err = parts_take(&self, role->journal_first, role->journal_last, false);
-    if (!err) err = parts_take(&self, role->journal_last, role->journal_next, true);
-    if (!err) ledgers_settle(&self);
+    rt_err err = parts_apply(&self, role->journal_first, role->journal_last, false);
+    if (!err) err = parts_apply(&self, role->journal_last, role->journal_next, true);
+    if (!err) ledgers_fit_to_cut(&self);
     standby_copies_fini(&self.ends);
     rt_arena_fini(&self.arena);
     cut->wall_ms = (uint64_t)role->complete.wall_ms;

@@ -35,7 +35,7 @@ struct survey {
 };
 
 // Ends the request. If `problem` is NULL, `answer` is sent, and released.
-static void survey_end(struct survey *self, int status, const char *problem, json_t *answer) {
+static void export_end(struct survey *self, int status, const char *problem, json_t *answer) {
     struct standby_pair *pair = self->pair;
     struct rt_buf text = {0};
     rt_buf_fini(&self->ends);
@@ -174,7 +174,7 @@ static bool is_created_later(const struct survey *self, const struct backup_node
 }
 
 // A ledger names its topic itself, so one that the topic has trimmed but not deleted is found, too.
-static void ledger_note(struct survey *self, const struct backup_node *node, int64_t id) {
+static void ledger_plan_add(struct survey *self, const struct backup_node *node, int64_t id) {
     const struct ledger_cut_end *end = end_find(self, id);
     int64_t first = end ? end->last_entry + 1 : is_created_later(self, node, id) ? 0 : -1;
     struct proto_ledger_metadata metadata;
@@ -224,7 +224,7 @@ static int64_t row_fork(const struct survey *self, struct front front,
     return row->closed_ms && first >= row->entries ? -1 : first;
 }
 
-static void rows_note(struct survey *self, const char *name, const struct proto_ml_info *rows) {
+static void rows_plan_add(struct survey *self, const char *name, const struct proto_ml_info *rows) {
     const struct front front = front_find(self, name);
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *row = &rows->ledgers[i];
@@ -238,7 +238,7 @@ static void rows_note(struct survey *self, const char *name, const struct proto_
     }
 }
 
-static void page_note(struct survey *self, const char *name, const struct broker_page *page) {
+static void page_plan_add(struct survey *self, const char *name, const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
     if (page->last_ledger < front_find(self, name).ledger) return;
@@ -249,11 +249,11 @@ static void page_note(struct survey *self, const char *name, const struct broker
     if (!node || broker_page_decode(rt_buf_bytes(&node->data), page, &self->scratch, &rows))
         TEXT_ADD(self, lost, "the page %s is damaged or missing", text);
     else
-        rows_note(self, name, &rows);
+        rows_plan_add(self, name, &rows);
 }
 
 // A shadow topic names the ledgers of its source, also after their deletion.
-static void record_note(struct survey *self, const struct backup_node *node, const char *name) {
+static void record_plan_add(struct survey *self, const struct backup_node *node, const char *name) {
     struct broker_log_record record;
     if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) {
         TEXT_ADD(self, lost, "the record %s is damaged", node->path);
@@ -264,27 +264,27 @@ static void record_note(struct survey *self, const struct backup_node *node, con
             return;
     }
     for (size_t i = 0; i < record.directory.count; i++)
-        page_note(self, name, &record.directory.pages[i]);
-    rows_note(self, name, &record.info);
+        page_plan_add(self, name, &record.directory.pages[i]);
+    rows_plan_add(self, name, &record.info);
 }
 
 // The record of a topic with a tail may be unchanged, and its front deleted after the cut.
-static void topic_note(struct survey *self, const struct backup_node *node) {
+static void topic_plan_add(struct survey *self, const struct backup_node *node) {
     const char *name = rt_arena_text(&self->scratch, broker_record_name(rt_bytes_of(node->path)));
     const size_t lost = json_array_size(self->lost);
     if (node->stat.mzxid > self->promoted.fork_zxid || has_tail(json_object_get(self->logs, name)))
-        record_note(self, node, name);
+        record_plan_add(self, node, name);
     if (json_array_size(self->lost) > lost) json_object_set_new(self->lacking, name, json_true());
 }
 
 // THE TREE
 
-static void node_note(struct survey *self, const struct backup_node *node) {
+static void node_plan_add(struct survey *self, const struct backup_node *node) {
     const struct rt_bytes path = rt_bytes_of(node->path);
     const int64_t fork = self->promoted.fork_zxid;
     int64_t id;
     if (standby_path_is_ledger(path, self->tree.ledgers_root, &id))
-        return ledger_note(self, node, id);
+        return ledger_plan_add(self, node, id);
     if (node->stat.ephemeral_owner || !standby_path_is_copied(path, self->tree.ledgers_root))
         return;
     if (node->stat.mzxid > fork) TEXT_ADD(self, changed, "%s", node->path);
@@ -292,17 +292,18 @@ static void node_note(struct survey *self, const struct backup_node *node) {
         TEXT_ADD(self, changed, "%s/*", node->path);
 }
 
-static json_t *plan_make(struct survey *self) {
+static json_t *plan_build(struct survey *self) {
     self->logs = json_object();
     self->lost = json_array();
     self->lacking = json_object();
     self->changed = json_array();
     for (const struct backup_node *node = self->tree.nodes; node; node = node->hh.next) {
-        if (node->exists) node_note(self, node);
+        if (node->exists) node_plan_add(self, node);
         rt_arena_clear(&self->scratch);
     }
     for (const struct backup_node *node = self->tree.nodes; node; node = node->hh.next) {
-        if (node->exists && broker_record_is_topic(rt_bytes_of(node->path))) topic_note(self, node);
+        if (node->exists && broker_record_is_topic(rt_bytes_of(node->path)))
+            topic_plan_add(self, node);
         rt_arena_clear(&self->scratch);
     }
     logs_finish(self);
@@ -328,9 +329,9 @@ static void on_tree_closed(struct rt_task *task) {
     } else if (has_serving_broker(self)) {
         problem = "a broker of this cluster has not closed, or its session not expired; try again";
     }
-    json_t *plan = problem ? NULL : plan_make(self);
+    json_t *plan = problem ? NULL : plan_build(self);
     backup_tree_fini(&self->tree);
-    survey_end(self, problem ? 503 : 200, problem, plan);
+    export_end(self, problem ? 503 : 200, problem, plan);
 }
 
 static void on_tree(struct backup_tree *tree, rt_err err) {
@@ -352,7 +353,7 @@ static void poll_fire(struct rt_timer *timer) {
 
 // THE FORK
 
-static bool ends_take(struct survey *self, struct rt_reader r) {
+static bool ends_parse(struct survey *self, struct rt_reader r) {
     struct standby_change change;
     self->fronts = json_object();
     while (standby_change_read(&r, &self->scratch, &change)) {
@@ -384,11 +385,11 @@ static void on_instance(struct meta_record_op *op, rt_err err) {
     struct survey *self = rt_container_of(op, struct survey, instance);
     struct standby_pair *pair = self->pair;
     const struct standby_cut *cut = &self->promoted.complete;
-    if (err) return survey_end(self, 503, "the instance id could not be read; try again", NULL);
+    if (err) return export_end(self, 503, "the instance id could not be read; try again", NULL);
     const bool has_cut =
         is_fork_at_takeover(self) || rt_bytes_equal(op->data, rt_bytes_of(cut->instance));
     if (!has_cut || pair->stored.last_cut < cut->number)
-        return survey_end(self, 409,
+        return export_end(self, 409,
                           "the partner was promoted at a cut that is not from this cluster's data",
                           NULL);
     self->tree =
@@ -405,13 +406,13 @@ static void on_fork(struct standby_call *call, rt_err err) {
         (void)rt_why_prefix(&call->why, err, "asking the promoted cluster for the fork");
         const struct rt_why why = call->why;
         const bool is_reached = call->has_answer || call->status == 503;
-        return survey_end(self, is_reached ? 503 : 409, why.text, NULL);
+        return export_end(self, is_reached ? 503 : 409, why.text, NULL);
     }
     self->promoted = call->greeting.role;
     const char *refusal = fork_refusal(&pair->stored, &self->promoted);
-    if (refusal) return survey_end(self, 409, refusal, NULL);
-    if (!ends_take(self, rt_reader_over(call->body)))
-        return survey_end(self, 500, "the promoted cluster's record of the fork is damaged", NULL);
+    if (refusal) return export_end(self, 409, refusal, NULL);
+    if (!ends_parse(self, rt_reader_over(call->body)))
+        return export_end(self, 500, "the promoted cluster's record of the fork is damaged", NULL);
     meta_record_read(
         pair->access.records, &self->instance,
         rt_bytes_of(rt_arena_print(&self->scratch, "%s/INSTANCEID", pair->access.root)),

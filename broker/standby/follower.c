@@ -8,23 +8,23 @@ enum { PAGE_BYTES_MAX = 16 << 20 };
 // ONE CUT. An error of the link or of a copy loses no work, so the next cut is requested. After
 // other errors the follower ends, and the next one begins by reading this cluster's metadata.
 
-static void cut_ask(struct standby_follower *self);
+static void cut_request(struct standby_follower *self);
 
-static void cut_give_up(struct standby_follower *self, const char *problem) {
+static void cut_retry_later(struct standby_follower *self, const char *problem) {
     standby_problem_set(self->pair, problem);
     standby_follower_pause(self, rt_retry_ns(self->pair->loop, RT_RETRY_SHORT, ++self->failures),
-                           cut_ask);
+                           cut_request);
 }
 
-static void cut_applied(struct standby_follower *self) {
+static void on_cut_applied(struct standby_follower *self) {
     self->has_committed = true;
     self->failures = 0;
     standby_problem_set(self->pair, "");
-    cut_ask(self);
+    cut_request(self);
 }
 
-static void cut_committed(struct standby_follower *self) {
-    standby_apply(self, cut_applied);
+static void on_cut_committed(struct standby_follower *self) {
+    standby_apply(self, on_cut_applied);
 }
 
 // Commits the cut, unless a promotion has begun meanwhile: that has told the operator the time of
@@ -36,13 +36,13 @@ static void cut_commit(struct standby_follower *self) {
     standby_journal_extend(self);
     role->last_cut = self->head.cut.number;
     role->complete = self->head.cut;
-    standby_follower_store(self, cut_committed);
+    standby_follower_store(self, on_cut_committed);
 }
 
 static void on_copied(struct standby_copies *copies, rt_err err) {
     struct standby_follower *self = rt_container_of(copies, struct standby_follower, copies);
-    if (!standby_follower_goes_on(self, RT_OK)) return;
-    if (err) return cut_give_up(self, copies->why.text);
+    if (!standby_follower_continue_or_end(self, RT_OK)) return;
+    if (err) return cut_retry_later(self, copies->why.text);
     standby_journal_write(self, cut_commit);
 }
 
@@ -57,21 +57,21 @@ static void cut_compare(struct standby_follower *self) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->fetched));
     standby_head_read(&r, &(struct standby_head){.age_ms = 0});
     const rt_err err = standby_compare(self, r);
-    standby_survey_forget(self);
+    standby_tree_forget(self);
     rt_buf_fini(&self->fetched);
-    if (!standby_follower_goes_on(self, err)) return;
+    if (!standby_follower_continue_or_end(self, err)) return;
     if (!standby_copies_have_work(&self->copies)) return standby_journal_write(self, cut_commit);
     self->pair->role.last_cut = self->head.cut.number;
     standby_follower_store(self, entries_copy);
 }
 
 // Returns RT_EAGAIN if more pages follow.
-static rt_err page_take(struct standby_follower *self, struct rt_bytes body) {
+static rt_err page_append(struct standby_follower *self, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
     const uint64_t size = rt_read_varint(&r);
     const bool is_first = !self->fetched.size;
     struct rt_buf page = {0};
-    rt_err err = backup_expand(rt_read_rest(&r), PAGE_BYTES_MAX, &page);
+    rt_err err = backup_decompress(rt_read_rest(&r), PAGE_BYTES_MAX, &page);
     if (!err && !page.size) err = RT_ECORRUPT;
     if (!err) rt_buf_append(&self->fetched, rt_buf_bytes(&page));
     rt_buf_fini(&page);
@@ -88,7 +88,7 @@ static rt_err page_take(struct standby_follower *self, struct rt_bytes body) {
                                             : RT_OK;
 }
 
-static void page_ask(struct standby_follower *self) {
+static void page_request(struct standby_follower *self) {
     struct rt_buf request = {0};
     struct rt_writer w = rt_writer_into(&request);
     rt_write_varint(&w, (uint64_t)self->head.cut.number);
@@ -99,23 +99,23 @@ static void page_ask(struct standby_follower *self) {
 
 static void on_page(struct standby_call *call, rt_err err) {
     struct standby_follower *self = rt_container_of(call, struct standby_follower, call);
-    if (!standby_follower_goes_on(self, RT_OK)) return;
+    if (!standby_follower_continue_or_end(self, RT_OK)) return;
     if (err == RT_EAGAIN) {
         self->failures = 0;
         standby_problem_set(self->pair, "");
         return standby_follower_pause(self, rt_retry_ns(self->pair->loop, RT_RETRY_FAST, 3),
-                                      cut_ask);
+                                      cut_request);
     }
-    if (err) return cut_give_up(self, call->why.text);
+    if (err) return cut_retry_later(self, call->why.text);
     if (standby_release_compare(call->greeting.release, self->pair->options.release) > 0)
-        return cut_give_up(self, "the primary runs a newer release; upgrade the standby");
-    err = page_take(self, call->body);
-    if (err == RT_EAGAIN) return page_ask(self);
-    if (err) return cut_give_up(self, "a cut has arrived damaged");
-    self->head.is_whole ? standby_survey(self, cut_compare) : cut_compare(self);
+        return cut_retry_later(self, "the primary runs a newer release; upgrade the standby");
+    err = page_append(self, call->body);
+    if (err == RT_EAGAIN) return page_request(self);
+    if (err) return cut_retry_later(self, "a cut has arrived damaged");
+    self->head.is_whole ? standby_tree_list(self, cut_compare) : cut_compare(self);
 }
 
-static void cut_ask(struct standby_follower *self) {
+static void cut_request(struct standby_follower *self) {
     rt_buf_fini(&self->fetched);
     rt_buf_fini(&self->changes);
     self->call.done = on_page;
@@ -127,13 +127,13 @@ static void cut_ask(struct standby_follower *self) {
 static void journal_load(struct standby_follower *self) {
     const rt_err err = standby_journal_load(self);
     const bool follows = self->pair->worker_state == STANDBY_FOLLOWING;
-    standby_survey_forget(self);
-    if (standby_follower_goes_on(self, err))
-        standby_apply(self, follows ? cut_ask : standby_takeover_begin);
+    standby_tree_forget(self);
+    if (standby_follower_continue_or_end(self, err))
+        standby_apply(self, follows ? cut_request : standby_takeover_begin);
 }
 
-static void begin(struct standby_follower *self) {
-    standby_survey(self, journal_load);
+static void follower_begin(struct standby_follower *self) {
+    standby_tree_list(self, journal_load);
 }
 
 struct standby_worker *standby_follower_open(struct standby_pair *pair) {
@@ -141,6 +141,6 @@ struct standby_worker *standby_follower_open(struct standby_pair *pair) {
     self->worker.cancel = standby_follower_cancel;
     self->pair = self->copies.pair = pair;
     standby_copies_init(&self->copies);
-    standby_follower_pause(self, 0, begin);
+    standby_follower_pause(self, 0, follower_begin);
     return &self->worker;
 }

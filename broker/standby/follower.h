@@ -56,17 +56,17 @@ void standby_follower_cancel(struct standby_worker *worker);
 void standby_follower_pause(struct standby_follower *self, uint64_t pause_ns, standby_step *next);
 // Called first when a wait has ended. Returns false if the follower has ended, since it is canceled
 // or `err` is set. `why` explains the error.
-bool standby_follower_goes_on(struct standby_follower *self, rt_err err);
-void standby_survey(struct standby_follower *self, standby_step *next);
-void standby_survey_forget(struct standby_follower *self);
+bool standby_follower_continue_or_end(struct standby_follower *self, rt_err err);
+void standby_tree_list(struct standby_follower *self, standby_step *next);
+void standby_tree_forget(struct standby_follower *self);
 void standby_follower_store(struct standby_follower *self, standby_step *next);  // the role
 
 // compare.c. No I/O.
-rt_err standby_survey_note(
+rt_err standby_local_ledgers_index(
     struct standby_follower *self);  // brings the table of ledgers up to date
 // Turns the fetched changes into `changes`, and queues the ledgers that lack something. A whole cut
-// needs a standby_survey first. Fails with RT_ECORRUPT, or with RT_EEXIST if the cut cannot follow
-// this cluster's ledgers.
+// needs a standby_tree_list first. Fails with RT_ECORRUPT, or with RT_EEXIST if the cut cannot
+// follow this cluster's ledgers.
 rt_err standby_compare(struct standby_follower *self, struct rt_reader r);
 const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
                                 struct rt_arena *arena);
@@ -75,8 +75,8 @@ const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
 // if one is missing.
 rt_err standby_journal_parts(const struct backup_tree *tree, int64_t first, int64_t next,
                              struct rt_buf *out, struct rt_why *why);
-// Loads the journal after a standby_survey: notes the ends of the complete cut, and puts its last
-// changes into `changes`.
+// Loads the journal after a standby_tree_list: notes the ends of the complete cut, and puts its
+// last changes into `changes`.
 rt_err standby_journal_load(struct standby_follower *self);
 // Appends `changes` to the journal, and then calls `next`, which commits.
 void standby_journal_write(struct standby_follower *self, standby_step *next);
@@ -87,7 +87,7 @@ void standby_apply(struct standby_follower *self, standby_step *next);  // `chan
 int64_t standby_parts_write(struct standby_follower *self, struct rt_buf *out, const char *folder,
                             int64_t first, struct rt_bytes bytes);
 // The stat of a node that the follower makes.
-struct proto_zk_stat standby_stat_make(const struct standby_follower *self);
+struct proto_zk_stat standby_stat_build(const struct standby_follower *self);
 
 void standby_takeover_begin(struct standby_follower *self);  // takeover.c; after the last apply
 

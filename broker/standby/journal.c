@@ -35,7 +35,7 @@ static void on_put(struct meta_client_op *op, rt_err err, const struct proto_zk_
                            "the super user"
                          : "");
     self->ops_done += self->batch_count;
-    if (standby_follower_goes_on(self, err)) batch_put(self);
+    if (standby_follower_continue_or_end(self, err)) batch_put(self);
 }
 
 static void batch_put(struct standby_follower *self) {
@@ -82,7 +82,7 @@ static void nodes_put(struct standby_follower *self, struct rt_bytes changes, st
 // WRITING
 
 // The zxid lifts this cluster's later zxids, and so the epochs of owners, above the primary's.
-struct proto_zk_stat standby_stat_make(const struct standby_follower *self) {
+struct proto_zk_stat standby_stat_build(const struct standby_follower *self) {
     const struct standby_pair *pair = self->pair;
     const int64_t now_ms = standby_wall_ms(pair), zxid = pair->role.complete.zxid;
     return (struct proto_zk_stat){
@@ -99,7 +99,7 @@ static int64_t part_count(size_t size) {
 
 int64_t standby_parts_write(struct standby_follower *self, struct rt_buf *out, const char *folder,
                             int64_t first, struct rt_bytes bytes) {
-    const struct proto_zk_stat stat = standby_stat_make(self);
+    const struct proto_zk_stat stat = standby_stat_build(self);
     struct rt_arena arena = {0};
     for (int64_t i = 0; i < part_count(bytes.size); i++) {
         struct rt_bytes part = rt_bytes_skip(bytes, (size_t)i * PART_BYTES);
@@ -129,7 +129,7 @@ void standby_journal_extend(struct standby_follower *self) {
 
 // APPLYING
 
-static void ends_note(struct standby_follower *self, const struct standby_change *change) {
+static void copy_end_update(struct standby_follower *self, const struct standby_change *change) {
     struct standby_copy *copy = standby_copy_find(&self->copies, change->end.id);
     if (!copy || copy->is_closed) return;
     copy->complete = change->end;
@@ -143,11 +143,11 @@ static void ends_note(struct standby_follower *self, const struct standby_change
 static void on_closed(struct standby_copies *copies, rt_err err) {
     struct standby_follower *self = rt_container_of(copies, struct standby_follower, copies);
     if (err) self->why = copies->why;
-    if (standby_follower_goes_on(self, err))
+    if (standby_follower_continue_or_end(self, err))
         nodes_put(self, rt_buf_bytes(&self->changes), self->next);
 }
 
-static void stale_parts_note(struct standby_follower *self, struct rt_arena *arena) {
+static void stale_part_deletes_write(struct standby_follower *self, struct rt_arena *arena) {
     for (; self->stale_parts < self->pair->stored.journal_first; self->stale_parts++)
         standby_gone_write(&self->changes,
                            part_path(STANDBY_JOURNAL_PATH, self->stale_parts, arena));
@@ -164,12 +164,12 @@ void standby_apply(struct standby_follower *self, standby_step *next) {
         struct standby_copy *copy =
             is_gone || change.kind == STANDBY_LEDGER ? standby_copy_find(&self->copies, id) : NULL;
         if (copy && is_gone) standby_copy_remove(&self->copies, copy);
-        if (copy && !is_gone) ends_note(self, &change);
+        if (copy && !is_gone) copy_end_update(self, &change);
         if (copy && !is_gone && !copy->is_closed && copy->closes)
             standby_copy_queue(&self->copies, copy);
         rt_arena_clear(&arena);
     }
-    stale_parts_note(self, &arena);
+    stale_part_deletes_write(self, &arena);
     rt_arena_fini(&arena);
     self->next = next;
     self->copies.done = on_closed;
@@ -179,7 +179,7 @@ void standby_apply(struct standby_follower *self, standby_step *next) {
 // LOADING
 
 // Parts outside the journal are from a cut that was not committed, or were about to be deleted.
-static void stray_parts_note(struct standby_follower *self) {
+static void stray_part_deletes_write(struct standby_follower *self) {
     const struct standby_role *role = &self->pair->stored;
     rt_list_each (link, &self->tree.noted) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
@@ -213,7 +213,7 @@ static rt_err parts_read(struct standby_follower *self, int64_t first, int64_t n
     const rt_err err = standby_journal_parts(&self->tree, first, next, out, &self->why);
     struct rt_reader r = rt_reader_over(rt_buf_bytes(out));
     while (!err && standby_change_read(&r, &arena, &change)) {
-        if (change.kind == STANDBY_LEDGER) ends_note(self, &change);
+        if (change.kind == STANDBY_LEDGER) copy_end_update(self, &change);
         rt_arena_clear(&arena);
     }
     rt_arena_fini(&arena);
@@ -228,6 +228,6 @@ rt_err standby_journal_load(struct standby_follower *self) {
     rt_err err = parts_read(self, role->journal_first, role->journal_last, &earlier);
     rt_buf_fini(&earlier);
     if (!err) err = parts_read(self, role->journal_last, role->journal_next, &self->changes);
-    if (!err) stray_parts_note(self);
+    if (!err) stray_part_deletes_write(self);
     return err;
 }

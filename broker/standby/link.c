@@ -122,7 +122,7 @@ static rt_err refusal_explain(struct standby_call *call) {
     return RT_EREFUSED;
 }
 
-static rt_err answer_take(struct standby_call *call) {
+static rt_err reply_parse(struct standby_call *call) {
     const struct rt_http_response *response = &call->http.response;
     const bool is_proven = rt_secret_equal(rt_http_response_field(response, STANDBY_TOKEN_HEADER),
                                            rt_bytes_of(call->pair->tokens.answer));
@@ -131,7 +131,7 @@ static rt_err answer_take(struct standby_call *call) {
         greeting_parse(rt_http_response_field(response, GREETING_HEADER), &call->greeting);
     call->status = response->status;
     call->has_answer = is_proven || response->status < 500;
-    if (call->has_greeting) standby_hear(call->pair, &call->greeting);
+    if (call->has_greeting) standby_greeting_apply(call->pair, &call->greeting);
     if (response->status != 200 && response->status != 202) return refusal_explain(call);
     if (!call->has_greeting)
         return rt_why_set(&call->why, RT_EACCESS,
@@ -140,7 +140,7 @@ static rt_err answer_take(struct standby_call *call) {
     return response->status == 200 ? RT_OK : RT_EAGAIN;
 }
 
-static void on_answered(struct rt_http_client *http, rt_err err) {
+static void on_reply(struct rt_http_client *http, rt_err err) {
     struct standby_call *call = rt_container_of(http, struct standby_call, http);
     struct standby_pair *pair = call->pair;
     rt_list_remove(&call->link);
@@ -148,7 +148,7 @@ static void on_answered(struct rt_http_client *http, rt_err err) {
         err = rt_why_set(&call->why, err == RT_EAGAIN ? RT_EUNREACHABLE : err, "%.200s: %s%s",
                          call->url, rt_err_text(err), err == RT_ETLS ? TLS_ADVICE : "");
     else
-        err = answer_take(call);
+        err = reply_parse(call);
     struct rt_http_response response = http->response;  // `done` may use the call again
     http->response = (struct rt_http_response){.state = RT_HTTP_RESPONSE_STATUS};
     call->done(call, err);
@@ -166,7 +166,7 @@ void standby_call_start(struct standby_pair *pair, struct standby_call *call, co
     call->has_answer = call->has_greeting = false;
     call->status = 0;
     call->body = (struct rt_bytes){0};
-    call->http.done = on_answered;
+    call->http.done = on_reply;
     rt_list_push_back(&pair->calls, &call->link);
     const struct rt_http_client_request request = {
         .method = "POST",

@@ -36,7 +36,7 @@ static bool claims_leader(const struct standby_membership *self) {
     return self->claimed != self->marker_path;
 }
 
-static void leader_note(struct standby_pair *pair, struct rt_bytes text) {
+static void leader_url_set(struct standby_pair *pair, struct rt_bytes text) {
     const char *space = strchr(rt_arena_text(&pair->membership.arena, text), ' ');
     snprintf(pair->leader_url, sizeof(pair->leader_url), "%s", space ? space + 1 : "");
 }
@@ -63,7 +63,7 @@ static void on_claim_read(struct meta_record_op *op, rt_err err) {
         return meta_record_delete_read(records, op, rt_bytes_of(self->claimed), on_claim_changed);
     if (claims_leader(self)) {
         self->has_leader_record = op->is_own;
-        leader_note(pair, op->is_own ? (struct rt_bytes){0} : op->data);
+        leader_url_set(pair, op->is_own ? (struct rt_bytes){0} : op->data);
         if (!op->is_own) standby_resign(pair);
     } else {
         self->has_marker = true;
@@ -72,7 +72,8 @@ static void on_claim_read(struct meta_record_op *op, rt_err err) {
     step_end(pair, RT_OK, NULL);
 }
 
-static void claim(struct standby_pair *pair, const char *path, struct meta_client_watch *watch) {
+static void claim_start(struct standby_pair *pair, const char *path,
+                        struct meta_client_watch *watch) {
     struct standby_membership *self = &pair->membership;
     self->claimed = path;
     meta_record_follow(pair->access.records, &self->op, rt_bytes_of(path), &self->arena, watch,
@@ -92,7 +93,7 @@ static bool awaits_role(const struct standby_pair *pair) {
     return pair->options.config->standby.starts_as_standby && !pair->membership.is_founded;
 }
 
-static void standby_found(struct standby_pair *pair) {
+static void standby_pair_create(struct standby_pair *pair) {
     uint64_t id;
     rt_machine_entropy(rt_loop_machine(pair->loop), &id, sizeof(id));
     pair->role = (struct standby_role){.state = STANDBY_FOLLOWING, .pair = (int64_t)(id >> 12) + 1};
@@ -113,7 +114,7 @@ static void on_role(struct meta_record_op *op, rt_err err) {
     self->is_read_since_marker = self->has_marker;
     pair->leads = self->has_leader_record;
     if (pair->leads) pair->heard_ns = rt_loop_now(pair->loop);
-    if (pair->leads && awaits_role(pair)) standby_found(pair);
+    if (pair->leads && awaits_role(pair)) standby_pair_create(pair);
     if (!pair->leads && awaits_role(pair)) {  // the leader may found an ordinary cluster instead
         self->needs_role = true;
         self->paused_until_ns =
@@ -151,10 +152,10 @@ static bool step_begin(struct standby_pair *pair) {
     self->claimed = STANDBY_ROLE_PATH;
     if (self->needs_leader) {
         self->needs_leader = false;
-        claim(pair, STANDBY_LEADER_PATH, &self->leader_watch);
+        claim_start(pair, STANDBY_LEADER_PATH, &self->leader_watch);
     } else if (standby_wants_marker(pair) && !self->has_marker) {
         self->may_have_marker = true;
-        claim(pair, self->marker_path, NULL);
+        claim_start(pair, self->marker_path, NULL);
     } else if (!standby_wants_marker(pair) && self->may_have_marker) {
         self->is_read_since_marker = false;
         meta_record_delete(pair->access.records, &self->op, rt_bytes_of(self->marker_path), -1,
@@ -179,14 +180,14 @@ void standby_membership_advance(struct standby_pair *pair) {
     pair->holds += self->is_busy;
 }
 
-static void role_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_role_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct standby_pair *pair = rt_container_of(watch, struct standby_pair, membership.role_watch);
     (void)event;
     pair->membership.needs_role = true;
     standby_review_soon(pair);
 }
 
-static void leader_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_leader_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct standby_pair *pair =
         rt_container_of(watch, struct standby_pair, membership.leader_watch);
     (void)event;
@@ -215,8 +216,8 @@ void standby_membership_open(struct standby_pair *pair) {
     const char *id = pair->options.is_alone ? "standalone" : pair->options.broker;
     self->text = text_new(id, ' ', pair->options.url);
     self->marker_path = text_new(STANDBY_SERVING_PATH, '/', id);
-    self->role_watch.fired = role_fired;
-    self->leader_watch.fired = leader_fired;
+    self->role_watch.fired = on_role_changed;
+    self->leader_watch.fired = on_leader_changed;
     standby_membership_reset(pair);
 }
 

@@ -75,7 +75,7 @@ static void mark_add(struct guard *self, uint64_t id, const struct standby_role 
     HASH_ADD(hh, self->marks, id, sizeof(mark->id), mark);
 }
 
-static rt_err verdict_make(struct guard *self, uint64_t id, const struct standby_role *role) {
+static rt_err deletion_decide(struct guard *self, uint64_t id, const struct standby_role *role) {
     if (role->state == STANDBY_UNPAIRED) return RT_OK;
     if (role->state != STANDBY_PRIMARY) return RT_EBUSY;
     struct mark *mark;
@@ -103,7 +103,7 @@ static void on_role(struct meta_record_op *op, rt_err err) {
     if (err == RT_ENOTFOUND) marks_clear(self);
     while ((link = rt_list_pop_front(&self->asks))) {
         struct offload_permit *permit = rt_container_of(link, struct offload_permit, link);
-        permit->done(permit, refusal ? refusal : verdict_make(self, permit->id, &role));
+        permit->done(permit, refusal ? refusal : deletion_decide(self, permit->id, &role));
     }
     rt_arena_clear(&self->arena);
     if (!rt_list_is_empty(&self->later)) return rt_defer(self->storage->loop, &self->begin);

@@ -80,7 +80,7 @@ static void greeting_review(struct standby_pair *pair) {
 
 // THE REVIEW
 
-static void access_closed(struct rt_task *task) {
+static void on_access_closed(struct rt_task *task) {
     struct standby_pair *pair = rt_container_of(task, struct standby_pair, access_closed);
     rt_defer(pair->loop, pair->closed);
     standby_membership_fini(pair);
@@ -90,10 +90,10 @@ static void access_closed(struct rt_task *task) {
     rt_free(pair);
 }
 
-static void review_run(struct rt_task *task) {
+static void pair_review(struct rt_task *task) {
     struct standby_pair *pair = rt_container_of(task, struct standby_pair, review);
     pair->is_review_due = false;
-    if (pair->leads) standby_time_pass(pair);
+    if (pair->leads) standby_silence_check(pair);
     standby_role_flush(pair);
     worker_review(pair);
     standby_drill_review(pair);
@@ -105,7 +105,7 @@ static void review_run(struct rt_task *task) {
     }
     if (pair->holds || pair->is_review_due) return;
     pair->is_review_due = true;  // for ever
-    rt_task_init(&pair->access_closed, access_closed, "standby.access_closed");
+    rt_task_init(&pair->access_closed, on_access_closed, "standby.access_closed");
     ledger_access_close(&pair->access, &pair->access_closed);
 }
 
@@ -182,7 +182,7 @@ rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_opt
     rt_list_init(&pair->being_stored);
     rt_list_init(&pair->calls);
     rt_list_init(&pair->relays);
-    rt_task_init(&pair->review, review_run, "standby.review");
+    rt_task_init(&pair->review, pair_review, "standby.review");
     standby_membership_open(pair);
     rt_timer_init(&pair->tick, loop, tick_fire, "standby.tick");
     tick_fire(&pair->tick);

@@ -51,7 +51,7 @@ void standby_pair_close(struct standby_pair *pair, struct rt_task *closed);
 bool standby_pair_may_serve(const struct standby_pair *pair);
 // Returns why the broker may not serve, as one word: "standby", "fenced", "waiting" for the
 // partner, and so on. NULL if it may, or the role or the partner's first reply is not known yet.
-const char *standby_pair_hindrance(const struct standby_pair *pair);
+const char *standby_pair_block_reason(const struct standby_pair *pair);
 
 enum standby_activity { STANDBY_IDLE, STANDBY_CHANGING, STANDBY_SERVING };
 // The owner reports STANDBY_CHANGING while its broker starts or closes.

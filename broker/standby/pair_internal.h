@@ -168,8 +168,8 @@ void standby_membership_fini(struct standby_pair *pair);
 
 // transitions.c: the changes of the role that the partner's greeting and the passing of time cause.
 bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other);
-void standby_hear(struct standby_pair *pair, const struct standby_greeting *greeting);
-void standby_time_pass(struct standby_pair *pair);
+void standby_greeting_apply(struct standby_pair *pair, const struct standby_greeting *greeting);
+void standby_silence_check(struct standby_pair *pair);
 void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_forced);
 
 // link.c If `url` is NULL, the partner's is used. The body is copied.
@@ -191,7 +191,8 @@ int standby_release_compare(const char *one, const char *other);
 
 // probe.c
 // Looks at a node of the primary for an offloaded ledger.
-void standby_probe_note(struct standby_pair *pair, struct rt_bytes path, struct rt_bytes data);
+void standby_probe_offer_topic(struct standby_pair *pair, struct rt_bytes path,
+                               struct rt_bytes data);
 void standby_probe_review(struct standby_pair *pair);
 
 // tail.c: opens the ledger of `pair->probe`. `done` runs once, in a later turn. UNFIT means that

@@ -19,7 +19,8 @@ static int64_t newest_offloaded(struct rt_bytes data) {
     return id;
 }
 
-void standby_probe_note(struct standby_pair *pair, struct rt_bytes path, struct rt_bytes data) {
+void standby_probe_offer_topic(struct standby_pair *pair, struct rt_bytes path,
+                               struct rt_bytes data) {
     struct standby_probe *self = &pair->probe;
     const int64_t id = broker_record_is_topic(path) ? newest_offloaded(data) : -1;
     if (id < 0 || (self->topic.size && !self->is_unfit && id <= self->ledger)) return;

@@ -127,7 +127,7 @@ static void on_join_greeted(struct standby_call *call, rt_err err) {
 
 // Greets the standby before accepting it. Copying needs only the standby's calls, so a primary that
 // cannot call its standby would otherwise look sound until its brokers restart, or a switch is due.
-static void join(struct order *self) {
+static void join_begin(struct order *self) {
     const char *url = url_of(self, "url");
     if (!url || !join_admit(self)) return;
     self->call.done = on_join_greeted;
@@ -282,7 +282,7 @@ static void on_promotion_greeted(struct standby_call *call, rt_err err) {
 
 // Greets the partner first, since its reply may tell of a handover, after which no ids have to
 // jump.
-static void promotion_ask(struct order *self) {
+static void promotion_begin(struct order *self) {
     const struct standby_role *role = &self->pair->role;
     if (role->state != STANDBY_FOLLOWING || !role->complete.number || is_set(self, "force"))
         return promotion_decide(self);
@@ -292,7 +292,7 @@ static void promotion_ask(struct order *self) {
 
 // BACKUPS
 
-static void backups_answer(struct order *self) {
+static void backups_serve(struct order *self) {
     struct standby_pair *pair = self->pair;
     json_t *body = self->body;
     standby_drill_answer(pair, self->request, body);
@@ -311,11 +311,11 @@ static const struct route {
               {"POST", "off", pair_end, false},
               {"POST", "switch", switch_begin, false},
               {"POST", "abort", switch_abort, false},
-              {"POST", "promote", promotion_ask, false},
-              {"GET", "backups", backups_answer, false},
-              {"POST", "backups", backups_answer, false},
+              {"POST", "promote", promotion_begin, false},
+              {"GET", "backups", backups_serve, false},
+              {"POST", "backups", backups_serve, false},
               {"POST", "hello", status_get, true},
-              {"POST", "join", join, true},
+              {"POST", "join", join_begin, true},
               {"POST", "cut", NULL, true},
               {"POST", "page", NULL, true},
               {"POST", "entries", NULL, true}};
@@ -336,8 +336,8 @@ static const struct read_route {
                    {"export", standby_export_answer},
                    {"tail", standby_tail_answer}};
 
-static void worker_ask(struct standby_pair *pair, struct rt_http_request *request,
-                       const char *route, const struct standby_greeting *partner) {
+static void worker_dispatch(struct standby_pair *pair, struct rt_http_request *request,
+                            const char *route, const struct standby_greeting *partner) {
     const enum standby_state state = pair->role.state;
     if (state == STANDBY_UNPAIRED || partner->role.pair != pair->role.pair)
         return standby_request_refuse(
@@ -364,8 +364,8 @@ void standby_pair_answer(struct standby_pair *pair, struct rt_http_request *requ
     struct order *self = rt_arena_zero(rt_http_arena(request), 1, sizeof(*self));
     if (route->is_of_partner && !standby_greeting_of(request, &self->partner))
         return standby_request_refuse(pair, request, 400, "the greeting is missing or malformed");
-    if (route->is_of_partner) standby_hear(pair, &self->partner);
-    if (!route->run) return worker_ask(pair, request, route->name, &self->partner);
+    if (route->is_of_partner) standby_greeting_apply(pair, &self->partner);
+    if (!route->run) return worker_dispatch(pair, request, route->name, &self->partner);
     struct rt_why why = {{0}};
     if (rt_json_parse(rt_http_body(request), &self->body, &why))
         return standby_request_refuse(pair, request, 400, "the body is not JSON: %s", why.text);

@@ -51,7 +51,7 @@ static bool metadata_decode(const struct backup_node *node, struct rt_arena *are
            !proto_ledger_metadata_decode(rt_buf_bytes(&node->data), arena, metadata, &why);
 }
 
-static void nodes_note(struct standby_series *series) {
+static void ledger_nodes_update(struct standby_series *series) {
     const struct rt_bytes root = rt_bytes_of(series->access->root);
     struct rt_arena arena = {0};
     rt_list_each (link, &series->cut.tree.changes) {
@@ -72,7 +72,7 @@ static void nodes_note(struct standby_series *series) {
     rt_arena_fini(&arena);
 }
 
-static void ends_note(struct standby_series *series) {
+static void ledger_ends_update(struct standby_series *series) {
     const struct backup_cut *cut = &series->cut;
     const struct ledger_cut_end *ends = (const void *)cut->ends.data;
     for (struct standby_ledger *ledger = cut->is_partial ? NULL : series->ledgers; ledger;
@@ -136,7 +136,7 @@ bool standby_series_has_writers(const struct standby_series *series) {
 
 // ENDING A CUT
 
-static void finish(struct standby_series *series, rt_err err) {
+static void series_finish(struct standby_series *series, rt_err err) {
     struct rt_list *link;
     series->is_taking = false;
     series->was_taken = !err;
@@ -204,10 +204,11 @@ static void strays_recover(struct standby_series *series, bool has_any) {
     }
     rt_arena_fini(&arena);
     if (series->recoveries) return;
-    if (series->err || !has_any) return finish(series, series->err);
+    if (series->err || !has_any) return series_finish(series, series->err);
     if (series->cuts < CUTS_MAX) return cut_take(series);
-    finish(series, rt_why_set(&series->why, RT_EAGAIN,
-                              "each of %d cuts had ledgers that no broker writes", CUTS_MAX));
+    series_finish(series,
+                  rt_why_set(&series->why, RT_EAGAIN,
+                             "each of %d cuts had ledgers that no broker writes", CUTS_MAX));
 }
 
 // TAKING A CUT
@@ -217,10 +218,10 @@ static void on_cut(struct backup_cut *cut, rt_err err) {
     series->attempts += cut->failures + 1;
     if (err) {
         series->why = cut->why;
-        return finish(series, err);
+        return series_finish(series, err);
     }
-    nodes_note(series);
-    ends_note(series);
+    ledger_nodes_update(series);
+    ledger_ends_update(series);
     series->foreign = 0;
     series->next_stray = series->unwritten.next;
     strays_recover(series, false);
@@ -243,7 +244,7 @@ static void cut_open(struct standby_series *series) {
 static void on_lost_closed(struct rt_task *task) {
     struct standby_series *series = rt_container_of(task, struct standby_series, closed);
     standby_series_fini(series);
-    if (series->err) return finish(series, series->err);
+    if (series->err) return series_finish(series, series->err);
     cut_take(series);
 }
 

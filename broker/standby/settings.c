@@ -28,7 +28,7 @@ static void places_guard(const struct broker_config *files, const json_t *values
     if (list) places.operators = list;
     list = json_string_value(json_object_get(values, "managedLedgerOffloadTenantPlaces"));
     if (list) places.tenants = list;
-    offload_storage_guard(offload, &places);
+    offload_storage_set_places(offload, &places);
 }
 
 void standby_offload_configure(const struct standby_pair *pair, struct rt_bytes dynamic,

@@ -106,7 +106,8 @@ static void fail(struct source *self, const char *problem) {
 }
 
 // Called first when a wait has ended. Returns false if the source ends.
-static bool goes_on(struct source *self, rt_err err, const char *what, const char *reason) {
+static bool step_result_check(struct source *self, rt_err err, const char *what,
+                              const char *reason) {
     struct rt_why why;
     self->waits = IDLE;
     if (self->is_over) {
@@ -186,7 +187,7 @@ static void page_send(struct source *self, struct rt_http_request *request, size
     rt_buf_fini(&body);
 }
 
-static void offer(struct source *self) {
+static void cut_offer(struct source *self) {
     struct rt_http_request *request = self->held;
     const int64_t age_ms = standby_wall_ms(self->pair) - self->cut.wall_ms;
     const struct standby_head head = {.cut = self->cut,
@@ -209,9 +210,9 @@ static void offer(struct source *self) {
 
 static void on_number_stored(struct standby_store *store, rt_err err) {
     struct source *self = rt_container_of(store, struct source, store);
-    if (!goes_on(self, err, "storing " STANDBY_ROLE_PATH, rt_err_text(err))) return;
+    if (!step_result_check(self, err, "storing " STANDBY_ROLE_PATH, rt_err_text(err))) return;
     self->cut.number = self->pair->stored.last_cut;
-    offer(self);
+    cut_offer(self);
 }
 
 // Stores the cut's number after the cut was taken. So a cluster that has the number has the cut,
@@ -225,14 +226,15 @@ static void number_store(struct source *self) {
 
 static void on_counter(struct ledger_store_op *op, rt_err err) {
     struct source *self = rt_container_of(op, struct source, counter);
-    if (!goes_on(self, err, "reading the counter of ledger ids", rt_err_text(err))) return;
+    if (!step_result_check(self, err, "reading the counter of ledger ids", rt_err_text(err)))
+        return;
     if (op->ledger >= self->cut.next_ledger) self->cut.next_ledger = op->ledger + 1;
     number_store(self);
 }
 
 // Returns whether the cut has a ledger beyond `next_ledger`. A program may choose ids itself, so
 // the counter can be lower.
-static bool new_ledgers_note(struct source *self) {
+static bool next_ledger_update(struct source *self) {
     const int64_t before = self->cut.next_ledger;
     rt_list_each (link, &self->series.cut.tree.changes) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, change);
@@ -268,7 +270,7 @@ static void cut_begin(struct source *self);
 static void on_cut(struct standby_series *series, rt_err err) {
     struct source *self = rt_container_of(series, struct source, series);
     struct rt_why why;
-    if (!goes_on(self, RT_OK, "", "")) return;
+    if (!step_result_check(self, RT_OK, "", "")) return;
     if (err) {
         standby_problem_set(self->pair, series->why.text);
         if (self->held) cut_begin(self);
@@ -282,14 +284,14 @@ static void on_cut(struct standby_series *series, rt_err err) {
     self->cut.wall_ms = (int64_t)series->cut.wall_ms;
     self->cut.zxid = series->cut.pause_zxid;
     self->cut.holds_custody = holds_custody(self);
-    if (!new_ledgers_note(self)) return number_store(self);
+    if (!next_ledger_update(self)) return number_store(self);
     self->waits = AT_COUNTER;
     ledger_store_next_id(self->pair->access.store, &self->counter, on_counter);
 }
 
 static void on_pinned(struct backup_pin *pin, rt_err err) {
     struct source *self = rt_container_of(pin, struct source, pin);
-    if (!goes_on(self, err, "keeping deleted ledgers", pin->why.text)) return;
+    if (!step_result_check(self, err, "keeping deleted ledgers", pin->why.text)) return;
     self->waits = AT_SERIES;
     standby_series_take(&self->series);
 }
@@ -300,7 +302,7 @@ static void on_pin_lost(struct backup_pin *pin) {
 }
 
 // All sources use one name for the pin, since the leader's record already excludes a second source.
-static void pin_take(struct source *self) {
+static void pin_acquire(struct source *self) {
     struct standby_pair *pair = self->pair;
     self->waits = AT_PIN;
     if (self->is_pinned) return backup_pin_renew(&self->pin);
@@ -321,14 +323,14 @@ static void pin_take(struct source *self) {
 static void on_instance(struct meta_record_op *op, rt_err err) {
     struct source *self = rt_container_of(op, struct source, record);
     if (!err && (!op->data.size || op->data.size >= sizeof(self->cut.instance))) err = RT_ECORRUPT;
-    if (!goes_on(self, err, "reading the instance id", rt_err_text(err))) return;
+    if (!step_result_check(self, err, "reading the instance id", rt_err_text(err))) return;
     memcpy(self->cut.instance, op->data.data, op->data.size);
-    pin_take(self);
+    pin_acquire(self);
 }
 
 static void instance_read(struct source *self) {
     const struct ledger_access *access = &self->pair->access;
-    if (self->cut.instance[0]) return pin_take(self);
+    if (self->cut.instance[0]) return pin_acquire(self);
     self->waits = AT_RECORD;
     meta_record_read(access->records, &self->record,
                      rt_bytes_of(rt_arena_print(&self->arena, "%s/INSTANCEID", access->root)),
@@ -337,7 +339,8 @@ static void instance_read(struct source *self) {
 
 static void on_markers(struct meta_record_op *op, rt_err err) {
     struct source *self = rt_container_of(op, struct source, record);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err, STANDBY_SERVING_PATH, rt_err_text(err)))
+    if (!step_result_check(self, err == RT_ENOTFOUND ? RT_OK : err, STANDBY_SERVING_PATH,
+                           rt_err_text(err)))
         return;
     self->is_final = err || !op->name_count;
     if (self->is_final) return instance_read(self);
@@ -389,8 +392,8 @@ static bool is_handover_due(const struct source *self) {
     return self->is_final && self->is_offered && self->acknowledged == self->cut.number;
 }
 
-static void cut_answer(struct source *self, struct rt_http_request *request,
-                       const struct standby_role *standby) {
+static void cut_serve(struct source *self, struct rt_http_request *request,
+                      const struct standby_role *standby) {
     struct standby_role *role = &self->pair->role;
     held_release(self);
     self->held = request;
@@ -405,11 +408,11 @@ static void cut_answer(struct source *self, struct rt_http_request *request,
         standby_role_store(self->pair, NULL);
     }
     if (self->waits != IDLE) return;
-    self->cut.number && !self->is_offered ? offer(self) : cut_begin(self);
+    self->cut.number && !self->is_offered ? cut_offer(self) : cut_begin(self);
 }
 
-static void source_answer(struct standby_worker *worker, struct rt_http_request *request,
-                          const char *route, const struct standby_greeting *partner) {
+static void source_serve(struct standby_worker *worker, struct rt_http_request *request,
+                         const char *route, const struct standby_greeting *partner) {
     struct source *self = rt_container_of(worker, struct source, worker);
     struct standby_pair *pair = self->pair;
     struct rt_reader r = rt_reader_over(rt_http_body(request));
@@ -422,7 +425,7 @@ static void source_answer(struct standby_worker *worker, struct rt_http_request 
     const uint64_t nodes = HASH_COUNT(self->series.cut.tree.nodes);
     if (!standby_has_bug(pair, STANDBY_BUG_KEEPS_PIN))
         rt_timer_after(&self->silence, SILENCE_MS * RT_NS_PER_MS + nodes * SILENCE_NS_PER_NODE);
-    if (strcmp(route, "cut") == 0) return cut_answer(self, request, &partner->role);
+    if (strcmp(route, "cut") == 0) return cut_serve(self, request, &partner->role);
     if (rt_read_varint(&r) != (uint64_t)self->cut.number || !self->is_offered)
         return standby_request_refuse(pair, request, 410, "that cut is offered no more");
     if (strcmp(route, "page") == 0) return page_send(self, request, rt_read_varint(&r));
@@ -439,7 +442,7 @@ static void silence_fire(struct rt_timer *timer) {
 
 struct standby_worker *standby_source_open(struct standby_pair *pair) {
     struct source *self = RT_NEW(struct source);
-    self->worker = (struct standby_worker){source_cancel, source_answer};
+    self->worker = (struct standby_worker){source_cancel, source_serve};
     self->pair = pair;
     self->series =
         (struct standby_series){.access = &pair->access,

@@ -50,7 +50,7 @@ bool standby_pair_may_serve(const struct standby_pair *pair) {
            (pair->activity != STANDBY_IDLE || pair->membership.is_read_since_marker);
 }
 
-const char *standby_pair_hindrance(const struct standby_pair *pair) {
+const char *standby_pair_block_reason(const struct standby_pair *pair) {
     const enum standby_state state = pair->stored.state;
     if (state == STANDBY_UNPAIRED || role_lets_serve(pair)) return NULL;
     if (state == STANDBY_PRIMARY && is_superseded(pair)) return "fenced";
@@ -85,7 +85,7 @@ void standby_role_adopt(struct standby_pair *pair, const struct standby_role *ro
     pair->role = *role;
 }
 
-static void waiters_tell(struct rt_list *waiters, rt_err err) {
+static void waiters_notify(struct rt_list *waiters, rt_err err) {
     struct rt_list told, *link;
     rt_list_init(&told);
     rt_list_splice(&told, waiters);
@@ -107,7 +107,7 @@ static void on_stored(struct meta_client_op *op, rt_err err, const struct proto_
     pair->is_storing = false;
     if (err) standby_resign(pair);
     if (!err) stored_set(pair, &pair->storing);
-    waiters_tell(&pair->being_stored, err);
+    waiters_notify(&pair->being_stored, err);
     standby_drop(pair);
 }
 
@@ -142,7 +142,7 @@ void standby_role_store(struct standby_pair *pair, struct standby_store *store) 
 }
 
 void standby_role_flush(struct standby_pair *pair) {
-    if (!pair->leads) waiters_tell(&pair->unstored, RT_ERESET);
+    if (!pair->leads) waiters_notify(&pair->unstored, RT_ERESET);
     if (pair->is_changed && !pair->is_storing) role_write(pair);
 }
 

@@ -1,16 +1,16 @@
 // The status of a pair, for operators.
 #include "broker/standby/pair_internal.h"
 
-static json_t *text_of(const char *text) {
+static json_t *json_string_of(const char *text) {
     return rt_json_text(rt_bytes_of(text));
 }
 
 static json_t *partner_describe(const struct standby_pair *pair) {
     const struct standby_greeting *partner = &pair->partner;
     if (!pair->has_partner) return json_null();
-    return json_pack("{s:o, s:s, s:I, s:o, s:I}", "region", text_of(partner->region), "role",
+    return json_pack("{s:o, s:s, s:I, s:o, s:I}", "region", json_string_of(partner->region), "role",
                      standby_state_name(partner->role.state), "epoch",
-                     (json_int_t)partner->role.epoch, "release", text_of(partner->release),
+                     (json_int_t)partner->role.epoch, "release", json_string_of(partner->release),
                      "silentMs",
                      (json_int_t)((rt_loop_now(pair->loop) - pair->heard_ns) / RT_NS_PER_MS));
 }
@@ -31,20 +31,20 @@ json_t *standby_pair_status(const struct standby_pair *pair) {
     const char *problem =
         pair->link_problem.text[0] ? pair->link_problem.text : standby_own_problem(pair);
     if (!*problem && pair->has_partner) problem = pair->partner.problem.text;
-    json_t *status =
-        json_pack("{s:o, s:o, s:s, s:I, s:b, s:b}", "cluster", text_of(config->cluster), "region",
-                  text_of(config->standby.region), "role", standby_state_name(role->state), "epoch",
-                  (json_int_t)role->epoch, "serves", pair->activity == STANDBY_SERVING, "isWaiting",
-                  role->state == STANDBY_PRIMARY && !pair->is_cleared);
+    json_t *status = json_pack(
+        "{s:o, s:o, s:s, s:I, s:b, s:b}", "cluster", json_string_of(config->cluster), "region",
+        json_string_of(config->standby.region), "role", standby_state_name(role->state), "epoch",
+        (json_int_t)role->epoch, "serves", pair->activity == STANDBY_SERVING, "isWaiting",
+        role->state == STANDBY_PRIMARY && !pair->is_cleared);
     if (!is_paired) return status;
     json_object_update_new(
         status,
         json_pack("{s:o, s:o, s:o, s:I, s:I, s:I, s:o, s:I}", "partnerUrl",
-                  text_of(role->partner_url), "partner", partner_describe(pair), "cut",
+                  json_string_of(role->partner_url), "partner", partner_describe(pair), "cut",
                   cut_describe(pair), "intervalMs", (json_int_t)config->standby.interval_ms,
                   "bytesBehind",
                   (json_int_t)(asks_partner ? pair->partner.bytes_behind : pair->bytes_behind),
-                  "foreignLedgers", (json_int_t)pair->foreign_ledgers, "problem", text_of(problem),
-                  "forkMs", (json_int_t)role->fork_ms));
+                  "foreignLedgers", (json_int_t)pair->foreign_ledgers, "problem",
+                  json_string_of(problem), "forkMs", (json_int_t)role->fork_ms));
     return status;
 }

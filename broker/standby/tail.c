@@ -119,18 +119,18 @@ static void record_read(struct reading *self, const char *path, meta_record_done
 
 // THE FORK
 
-static void on_part(struct meta_record_op *op, rt_err err) {
+static void on_fork_record(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     if (err) return reading_end(self, err == RT_ENOTFOUND ? NULL : rt_err_text(err));
     rt_buf_append(&self->body, op->data);
     record_read(self, rt_arena_print(&self->arena, STANDBY_FORK_PATH "/%" PRId64, ++self->id),
-                on_part);
+                on_fork_record);
 }
 
 void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *request) {
     if (pair->stored.state == STANDBY_PROMOTING)
         return standby_request_refuse(pair, request, 503, "the promotion has not ended; try again");
-    record_read(reading_new(pair, request), STANDBY_FORK_PATH "/0", on_part);
+    record_read(reading_new(pair, request), STANDBY_FORK_PATH "/0", on_fork_record);
 }
 
 // ENTRIES
@@ -226,7 +226,7 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
     backup_reader_open(&self->reader, &self->job);
 }
 
-static void on_dynamic(struct meta_record_op *op, rt_err err) {
+static void on_dynamic_config(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct standby_pair *pair = self->pair;
     if (err && err != RT_ENOTFOUND) return reading_end(self, rt_err_text(err));
@@ -246,7 +246,7 @@ void standby_tail_probe(struct standby_pair *pair, standby_probed_fn *done) {
     self->probed = done;
     self->id = pair->probe.ledger;
     self->job.topic = rt_arena_text(&self->arena, rt_buf_bytes(&pair->probe.topic));
-    record_read(self, BROKER_DYNAMIC_PATH, on_dynamic);
+    record_read(self, BROKER_DYNAMIC_PATH, on_dynamic_config);
 }
 
 // ON THE BOOKIES
@@ -263,7 +263,7 @@ static void on_metadata(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
-    if (err == RT_ENOTFOUND) return record_read(self, BROKER_DYNAMIC_PATH, on_dynamic);
+    if (err == RT_ENOTFOUND) return record_read(self, BROKER_DYNAMIC_PATH, on_dynamic_config);
     if (err) return reading_end(self, rt_err_text(err));
     if (proto_ledger_metadata_decode(op->data, &self->arena, &metadata, &why))
         return reading_end(self, why.text);

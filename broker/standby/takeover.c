@@ -26,10 +26,10 @@ static int promotions_at_cut(const struct standby_role *role) {
     return role->handover_cut == role->complete.number ? 2 : 1;
 }
 
-static void node_make(struct standby_follower *self, const char *path, struct rt_bytes data,
-                      int32_t creates) {
+static void node_change_add(struct standby_follower *self, const char *path, struct rt_bytes data,
+                            int32_t creates) {
     const struct backup_node *old = backup_tree_find(&self->tree, path);
-    struct proto_zk_stat stat = old ? old->stat : standby_stat_make(self);
+    struct proto_zk_stat stat = old ? old->stat : standby_stat_build(self);
     if (creates) stat.cversion = (int32_t)(2 * (uint32_t)creates - (uint32_t)stat.children);
     standby_node_write(&self->changes, rt_bytes_of(path), data, &stat, old ? old->acl : NULL);
 }
@@ -52,27 +52,28 @@ static void counter_set(struct standby_follower *self, int64_t next, struct rt_a
     const char *root = self->pair->access.root;
     const struct backup_counter counter = backup_counter_of((uint64_t)next, arena);
     if (counter.parent)
-        node_make(self, rt_arena_print(arena, "%s%s", root, counter.parent), RT_BYTES("", 0), 0);
-    node_make(self, rt_arena_print(arena, "%s%s", root, counter.path), RT_BYTES("", 0),
-              counter.creates);
+        node_change_add(self, rt_arena_print(arena, "%s%s", root, counter.parent), RT_BYTES("", 0),
+                        0);
+    node_change_add(self, rt_arena_print(arena, "%s%s", root, counter.path), RT_BYTES("", 0),
+                    counter.creates);
 }
 
 // Takes over the custody of the object store. A primary that was a copy, or in doubt, passes that
 // state on. One that had no record at the cut may have claimed a store since, and only an adoption
 // outranks that claim.
-static void custody_take(struct standby_follower *self) {
+static void offload_custody_claim(struct standby_follower *self) {
     const struct standby_pair *pair = self->pair;
     const struct backup_node *node = backup_tree_find(&self->tree, OFFLOAD_CUSTODY_PATH);
     json_t *record = node ? offload_custody_decode(rt_buf_bytes(&node->data)) : NULL;
     struct rt_buf text = {0};
     if (!node && pair->role.is_forced) record = json_object();
     if (record && pair->role.complete.holds_custody) {
-        offload_custody_note_move(record, pair->home, pair->role.complete.instance);
+        offload_custody_record_move(record, pair->home, pair->role.complete.instance);
         for (int i = 0; pair->role.is_forced && i < promotions_at_cut(&pair->role); i++)
-            offload_custody_note_adoption(record, pair->home,
-                                          standby_wall_ms(pair) + (int64_t)i * CLOCKS_APART_MS);
+            offload_custody_record_adoption(record, pair->home,
+                                            standby_wall_ms(pair) + (int64_t)i * CLOCKS_APART_MS);
         rt_json_print(record, &text);
-        node_make(self, OFFLOAD_CUSTODY_PATH, rt_buf_bytes(&text), 0);
+        node_change_add(self, OFFLOAD_CUSTODY_PATH, rt_buf_bytes(&text), 0);
     }
     rt_buf_fini(&text);
     json_decref(record);
@@ -81,8 +82,8 @@ static void custody_take(struct standby_follower *self) {
 // THE JUMP
 
 // A record that cannot be decoded stays as it is, and its topic says so when it is loaded.
-static void topic_jump(struct standby_follower *self, const struct backup_node *node,
-                       int64_t seconds, struct rt_arena *arena) {
+static void topic_counters_raise(struct standby_follower *self, const struct backup_node *node,
+                                 int64_t seconds, struct rt_arena *arena) {
     struct broker_log_record record;
     struct rt_buf data = {0};
     if (broker_record_decode(rt_buf_bytes(&node->data), arena, &record)) return;
@@ -91,13 +92,13 @@ static void topic_jump(struct standby_follower *self, const struct backup_node *
     if (data.size > PLAIN_RECORD_BYTES)
         broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_ZSTD},
                              &data);
-    node_make(self, node->path, rt_buf_bytes(&data), 0);
+    node_change_add(self, node->path, rt_buf_bytes(&data), 0);
     rt_buf_fini(&data);
 }
 
 // The record's zxid lifts the later ones above those that the former primary has used since the
 // cut. The epochs of owners are zxids, and Kafka's clients ignore a leader with a lower one.
-static void recovery_make(struct standby_follower *self, int64_t seconds) {
+static void recovery_change_add(struct standby_follower *self, int64_t seconds) {
     const struct backup_node *node = backup_tree_find(&self->tree, BROKER_RECOVERY_PATH);
     struct broker_recovery earlier = {0};
     struct rt_buf data = {0};
@@ -105,7 +106,7 @@ static void recovery_make(struct standby_follower *self, int64_t seconds) {
     broker_recovery_encode(backup_jump_recovery(earlier, seconds, standby_wall_ms(self->pair),
                                                 self->pair->role.complete.next_ledger),
                            &data);
-    struct proto_zk_stat stat = node ? node->stat : standby_stat_make(self);
+    struct proto_zk_stat stat = node ? node->stat : standby_stat_build(self);
     stat.mzxid = self->pair->role.complete.zxid + seconds * ZXIDS_PER_S;
     standby_node_write(&self->changes, RT_BYTES_LITERAL(BROKER_RECOVERY_PATH), rt_buf_bytes(&data),
                        &stat, node ? node->acl : NULL);
@@ -121,17 +122,19 @@ static int64_t jump_seconds(const struct standby_pair *pair) {
 }
 
 // Returns the next ledger id. Deletions are applied before puts, so new parts of the fork stay.
-static int64_t jump(struct standby_follower *self, struct rt_buf *ends, struct rt_arena *arena) {
+static int64_t counters_raise(struct standby_follower *self, struct rt_buf *ends,
+                              struct rt_arena *arena) {
     const struct standby_cut *cut = &self->pair->role.complete;
     const int64_t seconds = jump_seconds(self->pair);
     for (const struct backup_node *node = self->tree.nodes; node; node = node->hh.next) {
         const struct rt_bytes path = rt_bytes_of(node->path);
-        if (node->exists && broker_record_is_topic(path)) topic_jump(self, node, seconds, arena);
+        if (node->exists && broker_record_is_topic(path))
+            topic_counters_raise(self, node, seconds, arena);
         if (node->exists && rt_bytes_starts_with(path, RT_BYTES_LITERAL(STANDBY_FORK_PATH "/")))
             standby_gone_write(&self->changes, path);
         rt_arena_clear(arena);
     }
-    recovery_make(self, seconds);
+    recovery_change_add(self, seconds);
     standby_fork_fronts_write(&self->tree, ends);
     standby_parts_write(self, &self->changes, STANDBY_FORK_PATH, 0, rt_buf_bytes(ends));
     return (int64_t)backup_jump_ledger((uint64_t)cut->next_ledger, seconds);
@@ -145,7 +148,7 @@ static void serving_begin(struct standby_follower *self) {
     standby_problem_set(self->pair, "");
     standby_role_store(self->pair, NULL);
     self->is_canceled = true;
-    standby_follower_goes_on(self, RT_OK);
+    standby_follower_continue_or_end(self, RT_OK);
 }
 
 static void journal_delete(struct standby_follower *self) {
@@ -175,22 +178,23 @@ static void changes_commit(struct standby_follower *self) {
     standby_follower_store(self, changes_apply);
 }
 
-static void changes_make(struct standby_follower *self) {
+static void changes_build(struct standby_follower *self) {
     const struct standby_role *role = &self->pair->role;
     struct rt_arena arena = {0};
     struct rt_buf ends = {0};
     rt_buf_clear(&self->changes);
     ledgers_end(self, &ends, &arena);
-    self->next_ledger = role->is_forced ? jump(self, &ends, &arena) : role->complete.next_ledger;
+    self->next_ledger =
+        role->is_forced ? counters_raise(self, &ends, &arena) : role->complete.next_ledger;
     counter_set(self, self->next_ledger, &arena);
-    custody_take(self);
+    offload_custody_claim(self);
     rt_buf_fini(&ends);
     rt_arena_fini(&arena);
-    standby_survey_forget(self);
+    standby_tree_forget(self);
     self->restates_ends = true;
     standby_journal_write(self, changes_commit);
 }
 
 void standby_takeover_begin(struct standby_follower *self) {
-    self->pair->role.is_prepared ? journal_end(self) : standby_survey(self, changes_make);
+    self->pair->role.is_prepared ? journal_end(self) : standby_tree_list(self, changes_build);
 }

@@ -15,7 +15,7 @@ void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_f
 
 // A partner that follows with a higher epoch has handed over, at the cut that this cluster has
 // acknowledged last.
-static bool higher_epoch_hear(struct standby_pair *pair, const struct standby_role *partner) {
+static bool higher_epoch_apply(struct standby_pair *pair, const struct standby_role *partner) {
     struct standby_role *role = &pair->role;
     if (role->state == STANDBY_FENCED) return false;
     if (role->state == STANDBY_PRIMARY && standby_has_bug(pair, STANDBY_BUG_IGNORES_EPOCH))
@@ -35,13 +35,13 @@ static bool higher_epoch_hear(struct standby_pair *pair, const struct standby_ro
     return true;
 }
 
-static bool standby_return_hear(struct standby_pair *pair, const struct standby_role *partner) {
+static bool standby_return_record(struct standby_pair *pair, const struct standby_role *partner) {
     if (!pair->role.is_partner_away || partner->state != STANDBY_FOLLOWING) return false;
     pair->role.is_partner_away = false;
     return true;
 }
 
-static bool ships(const struct standby_role *role) {
+static bool is_shipping(const struct standby_role *role) {
     return role->state == STANDBY_PRIMARY || role->state == STANDBY_STOPPING;
 }
 
@@ -50,10 +50,10 @@ static bool ships(const struct standby_role *role) {
 bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other) {
     const struct standby_role *own = &pair->stored;
     return own->state != STANDBY_UNPAIRED && other->pair == own->pair &&
-           !(ships(own) && ships(other) && other->epoch == own->epoch);
+           !(is_shipping(own) && is_shipping(other) && other->epoch == own->epoch);
 }
 
-void standby_hear(struct standby_pair *pair, const struct standby_greeting *greeting) {
+void standby_greeting_apply(struct standby_pair *pair, const struct standby_greeting *greeting) {
     const struct standby_role *partner = &greeting->role;
     if (!standby_is_partner(pair, partner)) return;
     pair->partner = *greeting;
@@ -64,12 +64,12 @@ void standby_hear(struct standby_pair *pair, const struct standby_greeting *gree
         pair->is_cleared = true;
     standby_review_soon(pair);
     if (!pair->leads || pair->role.state == STANDBY_UNPAIRED) return;
-    if (partner->epoch > pair->role.epoch ? higher_epoch_hear(pair, partner)
-                                          : standby_return_hear(pair, partner))
+    if (partner->epoch > pair->role.epoch ? higher_epoch_apply(pair, partner)
+                                          : standby_return_record(pair, partner))
         standby_role_store(pair, NULL);
 }
 
-void standby_time_pass(struct standby_pair *pair) {
+void standby_silence_check(struct standby_pair *pair) {
     struct standby_role *role = &pair->role;
     const bool is_silent = rt_loop_now(pair->loop) - pair->heard_ns >= AWAY_MS * RT_NS_PER_MS;
     if (role->state == STANDBY_STOPPING && standby_wall_ms(pair) >= role->deadline_ms) {

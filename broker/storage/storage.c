@@ -38,27 +38,27 @@ rt_err broker_storage_open(struct broker_storage *storage, struct rt_loop *loop,
     return RT_OK;
 }
 
-static void access_closed(struct rt_task *task) {
+static void on_access_closed(struct rt_task *task) {
     struct broker_storage *storage = rt_container_of(task, struct broker_storage, access_closed);
     meta_mirror_close(storage->shared, storage->closed);
 }
 
-static void source_closed(struct rt_task *task) {
+static void on_source_closed(struct rt_task *task) {
     struct broker_storage *storage = rt_container_of(task, struct broker_storage, offload_closed);
-    rt_task_init(&storage->access_closed, access_closed, "broker.access_closed");
+    rt_task_init(&storage->access_closed, on_access_closed, "broker.access_closed");
     ledger_access_close(&storage->access,
                         storage->shared ? &storage->access_closed : storage->closed);
 }
 
 // Access to the bookies is closed only now, since canceled uploads still read from them.
-static void offload_closed(struct rt_task *task) {
+static void on_offload_closed(struct rt_task *task) {
     struct broker_storage *storage = rt_container_of(task, struct broker_storage, offload_closed);
-    rt_task_init(task, source_closed, "broker.backup_source_closed");
+    rt_task_init(task, on_source_closed, "broker.backup_source_closed");
     backup_source_close(storage->access.ledgers, task);
 }
 
 void broker_storage_close(struct broker_storage *storage, struct rt_task *closed) {
     storage->closed = closed;
-    rt_task_init(&storage->offload_closed, offload_closed, "broker.offload_closed");
+    rt_task_init(&storage->offload_closed, on_offload_closed, "broker.offload_closed");
     offload_storage_close(storage->offload, &storage->offload_closed);
 }

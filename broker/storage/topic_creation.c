@@ -37,7 +37,7 @@ static void creation_end(struct creation *self, rt_err err) {
 
 // Returns true unless there is an error or the creation is canceled, in which case it ends the
 // creation.
-static bool goes_on(struct creation *self, rt_err err) {
+static bool continue_or_end(struct creation *self, rt_err err) {
     if (!err && !self->is_canceled) return true;
     creation_end(self, err ? err : RT_ECANCELED);
     return false;
@@ -49,7 +49,7 @@ static void record_create(struct creation *self);
 
 // RT_EAGAIN means that a record has changed since it was read, so the creation begins again.
 static void on_changed(struct meta_record_op *step, rt_err err) {
-    if (goes_on(creation_of(step), err == RT_EEXIST || err == RT_EAGAIN ? RT_OK : err))
+    if (continue_or_end(creation_of(step), err == RT_EEXIST || err == RT_EAGAIN ? RT_OK : err))
         record_create(creation_of(step));
 }
 
@@ -61,13 +61,13 @@ static void folder_create(struct creation *self) {
     meta_record_change(self->records, &self->step, &change, on_changed);
 }
 
-static void on_space_checked(struct meta_record_op *step, rt_err err) {
+static void on_namespace_checked(struct meta_record_op *step, rt_err err) {
     if (err) return on_changed(step, err);
-    if (goes_on(creation_of(step), RT_OK)) folder_create(creation_of(step));
+    if (continue_or_end(creation_of(step), RT_OK)) folder_create(creation_of(step));
 }
 
 // Whether the record is marked as deleted. One that cannot be parsed is not.
-static bool is_marked(struct rt_bytes record) {
+static bool is_marked_deleted(struct rt_bytes record) {
     json_t *value = NULL;
     if (rt_json_parse(record, &value, NULL)) return false;
     const bool is_deleted = json_is_true(json_object_get(value, "deleted"));
@@ -77,27 +77,27 @@ static bool is_marked(struct rt_bytes record) {
 
 // Called with the namespace's record. The local copy of a shared store may lag, so the store
 // confirms what was read, unless it is unreachable.
-static void on_space(struct meta_record_op *step, rt_err err) {
+static void on_namespace(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     const bool is_unrecorded = err == RT_ENOTFOUND && self->needs_no_space;
-    if (!err && is_marked(step->data)) err = RT_ENOTFOUND;
-    if (!goes_on(self, is_unrecorded ? RT_OK : err)) return;
+    if (!err && is_marked_deleted(step->data)) err = RT_ENOTFOUND;
+    if (!continue_or_end(self, is_unrecorded ? RT_OK : err)) return;
     if (is_unrecorded || !meta_records_are_current(self->records, self->space_path))
         return folder_create(self);
     const struct meta_record_arguments check = {.verb = META_RECORD_CHECK,
                                                 .path = self->space_path,
                                                 .version = step->version,
                                                 .made_zxid = step->made_zxid};
-    meta_record_change(self->records, step, &check, on_space_checked);
+    meta_record_change(self->records, step, &check, on_namespace_checked);
 }
 
 static void on_root(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!continue_or_end(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (err)
         return meta_record_create(self->records, step, self->root, RT_BYTES(NULL, 0), on_changed);
     self->root_version = step->version;
-    meta_record_follow(self->records, step, self->space_path, &self->arena, NULL, on_space);
+    meta_record_follow(self->records, step, self->space_path, &self->arena, NULL, on_namespace);
 }
 
 // THE RECORD
@@ -105,7 +105,7 @@ static void on_root(struct meta_record_op *step, rt_err err) {
 static void on_created(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     if (err != RT_ENOTFOUND) return creation_end(self, err);
-    if (goes_on(self, RT_OK))
+    if (continue_or_end(self, RT_OK))
         meta_record_follow(self->records, step, self->root, &self->arena, NULL, on_root);
 }
 

@@ -51,7 +51,7 @@ enum broker_block broker_consumer_block(const struct broker_consumer *consumer) 
 // Pulsar (managedLedgerCursorBackloggedThreshold).
 enum { BACKLOG_MIN = 1000 };
 
-uint64_t broker_subscription_throttled(const struct broker_subscription *subscription) {
+uint64_t broker_subscription_throttle_ns(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     const struct broker_settings *settings = &topic->settings;
     const struct broker_shared_rate *all = &topic->topics->dispatching;
@@ -93,35 +93,36 @@ struct list {
     size_t count;
 };
 
-static void add(struct list *list, struct broker_blocked_reason why) {
+static void reason_add(struct list *list, struct broker_blocked_reason why) {
     if (list->count < BROKER_WHYS_MAX) list->whys[list->count++] = why;
 }
 
 // Adds the slots that drain at one consumer as one common reason.
-static void add_draining(struct list *list, const struct broker_consumer *holder, uint64_t sent) {
+static void draining_reason_add(struct list *list, const struct broker_consumer *holder,
+                                uint64_t sent) {
     for (size_t i = 0; i < list->count; i++) {
         struct broker_blocked_reason *why = &list->whys[i];
         if (why->block != BROKER_BLOCK_DRAINING || why->consumer != holder) continue;
         why->count += sent;
         return;
     }
-    add(list, (struct broker_blocked_reason){
-                  .block = BROKER_BLOCK_DRAINING, .consumer = holder, .count = sent});
+    reason_add(list, (struct broker_blocked_reason){
+                         .block = BROKER_BLOCK_DRAINING, .consumer = holder, .count = sent});
 }
 
 // Adds a draining reason for every consumer that holds entries, since merged slots wait for all of
 // them.
-static void holders_look(const struct broker_subscription *subscription, struct list *list) {
+static void holder_reasons_add(const struct broker_subscription *subscription, struct list *list) {
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
         uint64_t sent = 0;
         for (const struct broker_pending *held = consumer->held; held; held = held->after) sent++;
-        if (sent) add_draining(list, consumer, sent);
+        if (sent) draining_reason_add(list, consumer, sent);
     }
 }
 
-static void keys_look(const struct broker_subscription *subscription, struct list *list) {
+static void key_reasons_add(const struct broker_subscription *subscription, struct list *list) {
     const struct broker_keys *keys = &subscription->keys;
     uint64_t unowned = 0;
     struct broker_slot_item *place = broker_slot_index_from(&keys->slots, 0);
@@ -129,23 +130,25 @@ static void keys_look(const struct broker_subscription *subscription, struct lis
         const struct broker_slot *slot = rt_container_of(place, struct broker_slot, place);
         if (!slot->waiting.count && !keys->separating_ns) continue;
         if (keys->separating_ns || (slot->sent && !slot->holder))
-            holders_look(subscription, list);
+            holder_reasons_add(subscription, list);
         else if (broker_keys_is_draining(keys, slot))
-            add_draining(list, rt_container_of(slot->holder, struct broker_consumer, member),
-                         slot->sent);
+            draining_reason_add(list, rt_container_of(slot->holder, struct broker_consumer, member),
+                                slot->sent);
         else if (!broker_keys_owner(keys, place->number))
             unowned += slot->waiting.count;
     }
     if (unowned)
-        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_NO_OWNER, .count = unowned});
+        reason_add(
+            list, (struct broker_blocked_reason){.block = BROKER_BLOCK_NO_OWNER, .count = unowned});
     if (keys->waiting >= broker_subscription_waiting_max(subscription))
-        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_TOO_MANY_WAIT,
-                                                 .count = keys->waiting});
+        reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_TOO_MANY_WAIT,
+                                                        .count = keys->waiting});
 }
 
 // Adds reasons of consumers that would get entries otherwise. Returns true if any consumer can take
 // entries.
-static bool consumers_look(const struct broker_subscription *subscription, struct list *list) {
+static bool consumer_reasons_add(const struct broker_subscription *subscription,
+                                 struct list *list) {
     bool is_taken = false;
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
@@ -160,26 +163,26 @@ static bool consumers_look(const struct broker_subscription *subscription, struc
             subscription->type == BROKER_SUB_KEY_SHARED && broker_keys_next(&consumer->member);
         if (block == BROKER_GOES_ON || block == BROKER_BLOCK_INACTIVE || (is_taken && !is_owed))
             continue;
-        add(list, (struct broker_blocked_reason){
-                      .block = block, .consumer = consumer, .count = consumer->unacked});
+        reason_add(list, (struct broker_blocked_reason){
+                             .block = block, .consumer = consumer, .count = consumer->unacked});
     }
     return is_taken;
 }
 
-static void limits_look(const struct broker_subscription *subscription, struct list *list) {
+static void limit_reasons_add(const struct broker_subscription *subscription, struct list *list) {
     const struct broker_topic *topic = subscription->topic;
-    uint64_t wait_ns = broker_subscription_throttled(subscription);
+    uint64_t wait_ns = broker_subscription_throttle_ns(subscription);
     uint64_t max = topic->settings.subscription_unacked_max;
     if (wait_ns)
-        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_RATE,
-                                                 .until_ms =
-                                                     broker_stats_now_ms(topic->topics) +
-                                                     (wait_ns + RT_NS_PER_MS - 1) / RT_NS_PER_MS});
+        reason_add(list, (struct broker_blocked_reason){
+                             .block = BROKER_BLOCK_RATE,
+                             .until_ms = broker_stats_now_ms(topic->topics) +
+                                         (wait_ns + RT_NS_PER_MS - 1) / RT_NS_PER_MS});
     if (max && subscription->unacked >= max)
-        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_UNACKED,
-                                                 .count = subscription->unacked});
+        reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_UNACKED,
+                                                        .count = subscription->unacked});
     if (broker_subscription_has_full_acks(subscription))
-        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_ACK_STATE});
+        reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_ACK_STATE});
     // A feature may have a rate limit of its own, or wait for its log. Its other reasons matter
     // only without others.
     for (const struct broker_part *part = topic->parts; part && !wait_ns; part = part->next) {
@@ -187,13 +190,13 @@ static void limits_look(const struct broker_subscription *subscription, struct l
         if (part->kind->get_blocked_reason &&
             part->kind->get_blocked_reason(part, subscription, &why) &&
             (why.block == BROKER_BLOCK_RATE || why.block == BROKER_BLOCK_RETRY_LOG))
-            add(list, why);
+            reason_add(list, why);
     }
 }
 
 // Adds the reasons that remain when everything that can be delivered was delivered.
-static void rest_look(const struct broker_subscription *subscription, struct list *list,
-                      uint64_t backlog) {
+static void other_reasons_add(const struct broker_subscription *subscription, struct list *list,
+                              uint64_t backlog) {
     const struct broker_topic *topic = subscription->topic;
     bool is_shared = broker_subscription_is_shared(subscription);
     uint64_t unacked = is_shared ? subscription->unacked : backlog;
@@ -202,36 +205,36 @@ static void rest_look(const struct broker_subscription *subscription, struct lis
         if (part->kind->get_blocked_reason &&
             part->kind->get_blocked_reason(part, subscription, &why) &&
             why.block != BROKER_BLOCK_MOVE_STUCK && why.block != BROKER_BLOCK_OUTRANKED)
-            add(list, why);
+            reason_add(list, why);
     }
     const struct broker_chunking *chunks = broker_chunking_of(subscription);
     if (chunks && chunks->loose.count)
-        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CHUNKS,
-                                                 .count = chunks->loose.count});
+        reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CHUNKS,
+                                                        .count = chunks->loose.count});
     if (unacked)
-        add(list,
-            (struct broker_blocked_reason){.block = BROKER_BLOCK_NOT_ACKED, .count = unacked});
+        reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_NOT_ACKED,
+                                                        .count = unacked});
 }
 
 // Adds the reasons of this kind that features give.
-static void parts_look(const struct broker_subscription *subscription, struct list *list,
-                       enum broker_block block) {
+static void feature_reasons_add(const struct broker_subscription *subscription, struct list *list,
+                                enum broker_block block) {
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         struct broker_blocked_reason why;
         if (part->kind->get_blocked_reason &&
             part->kind->get_blocked_reason(part, subscription, &why) && why.block == block)
-            add(list, why);
+            reason_add(list, why);
     }
 }
 
 // The subscription may wait for its own read, or for that of a feature, such as transactions.
-static void storage_look(const struct broker_subscription *subscription, struct list *list) {
+static void storage_reason_add(const struct broker_subscription *subscription, struct list *list) {
     const struct managed_absence *absence = managed_ledger_absence(subscription->topic->log);
     if (!absence || list->count || absence->ordinal <= broker_subscription_acks(subscription)->done)
         return;
     enum broker_block block =
         absence->err == RT_ENOTFOUND ? BROKER_BLOCK_LOST : BROKER_BLOCK_ABSENT;
-    add(list, (struct broker_blocked_reason){.block = block});
+    reason_add(list, (struct broker_blocked_reason){.block = block});
 }
 
 enum broker_block broker_mirror_block(const struct broker_subscription *mirror) {
@@ -263,47 +266,47 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
     struct list list = {whys, 0};
     uint64_t backlog = broker_subscription_backlog(subscription);
     if (subscription->is_fenced)
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVED});
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVED});
     if (stops_in_compacted(subscription))
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_TOO_LARGE});
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_TOO_LARGE});
     else if (!backlog)
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
     bool is_settled = list.count || !subscription->consumer_count;
     // Entries that cannot be moved to another topic stay, whatever the consumers do. Committed
     // half messages are in no backlog.
     if (backlog || broker_name_is_staging(&subscription->topic->name))
-        parts_look(subscription, &list, BROKER_BLOCK_MOVE_STUCK);
+        feature_reasons_add(subscription, &list, BROKER_BLOCK_MOVE_STUCK);
     size_t stuck = list.count;
     if (backlog && !subscription->consumer_count)
-        add(&list, lack_of_consumers(subscription, backlog));
+        reason_add(&list, lack_of_consumers(subscription, backlog));
     if (is_settled) return list.count;
     if (subscription->is_lost)
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_LOST});
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_LOST});
     if (subscription->is_unreadable)
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_UNREADABLE});
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_UNREADABLE});
     if (rt_account_is_waiting(&subscription->memory_wait))
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MEMORY});
-    limits_look(subscription, &list);
-    bool is_taken = consumers_look(subscription, &list);
-    if (subscription->type == BROKER_SUB_KEY_SHARED) keys_look(subscription, &list);
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MEMORY});
+    limit_reasons_add(subscription, &list);
+    bool is_taken = consumer_reasons_add(subscription, &list);
+    if (subscription->type == BROKER_SUB_KEY_SHARED) key_reasons_add(subscription, &list);
     bool has_more = subscription->has_entries || subscription->again.count ||
                     broker_keys_owed_first(&subscription->keys) ||
                     subscription->next <= broker_topic_last_readable(subscription->topic);
-    if (is_taken && has_more) parts_look(subscription, &list, BROKER_BLOCK_OUTCOME);
-    if (is_taken && has_more) storage_look(subscription, &list);
+    if (is_taken && has_more) feature_reasons_add(subscription, &list, BROKER_BLOCK_OUTCOME);
+    if (is_taken && has_more) storage_reason_add(subscription, &list);
     if (is_taken && subscription->is_reading)
-        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_READING});
-    if (is_taken && !has_more) parts_look(subscription, &list, BROKER_BLOCK_UNRANKED);
-    if (list.count == stuck && !has_more) rest_look(subscription, &list, backlog);
-    if (!list.count) add(&list, (struct broker_blocked_reason){.block = BROKER_GOES_ON});
-    if (!is_taken || has_more) parts_look(subscription, &list, BROKER_BLOCK_OUTRANKED);
+        reason_add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_READING});
+    if (is_taken && !has_more) feature_reasons_add(subscription, &list, BROKER_BLOCK_UNRANKED);
+    if (list.count == stuck && !has_more) other_reasons_add(subscription, &list, backlog);
+    if (!list.count) reason_add(&list, (struct broker_blocked_reason){.block = BROKER_GOES_ON});
+    if (!is_taken || has_more) feature_reasons_add(subscription, &list, BROKER_BLOCK_OUTRANKED);
     return list.count;
 }
 
 // TEXT FOR OPERATORS
 
 // For reasons that name a consumer.
-static void consumer_why_print(const struct broker_blocked_reason *why, struct rt_buf *out) {
+static void consumer_reason_print(const struct broker_blocked_reason *why, struct rt_buf *out) {
     int size = (int)why->consumer->name.size;
     const char *name = (const char *)why->consumer->name.data;
     uint64_t count = why->count;
@@ -345,7 +348,7 @@ static void consumer_why_print(const struct broker_blocked_reason *why, struct r
     }
 }
 
-static void storage_why_print(const struct broker_blocked_reason *why, struct rt_buf *out) {
+static void storage_reason_print(const struct broker_blocked_reason *why, struct rt_buf *out) {
     switch (why->block) {
     case BROKER_BLOCK_LOST:
         return rt_buf_print(out,
@@ -387,7 +390,7 @@ static void storage_why_print(const struct broker_blocked_reason *why, struct rt
 
 void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct rt_buf *out) {
     uint64_t count = why->count;
-    if (why->consumer) return consumer_why_print(why, out);
+    if (why->consumer) return consumer_reason_print(why, out);
     switch (why->block) {
     case BROKER_GOES_ON: return rt_buf_print(out, "It advances");
     case BROKER_BLOCK_MOVED: return rt_buf_print(out, "It is being moved or removed");
@@ -444,6 +447,6 @@ void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct
     case BROKER_BLOCK_NOT_ACKED:
         return rt_buf_print(out, "All is delivered; %" PRIu64 " messages are not acknowledged",
                             count);
-    default: return storage_why_print(why, out);
+    default: return storage_reason_print(why, out);
     }
 }

@@ -76,7 +76,7 @@ enum broker_block broker_consumer_block(const struct broker_consumer *consumer);
 void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct rt_buf *out);
 
 // Returns the nanoseconds until rate limits permit a delivery; 0: now.
-uint64_t broker_subscription_throttled(const struct broker_subscription *subscription);
+uint64_t broker_subscription_throttle_ns(const struct broker_subscription *subscription);
 // Whether new entries wait, because their acknowledgements might not be stored. Entries in the gaps
 // of the acknowledgements never wait, since only they can make the state smaller.
 bool broker_subscription_has_full_acks(const struct broker_subscription *subscription);

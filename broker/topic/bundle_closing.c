@@ -7,15 +7,15 @@ struct leaving {
     struct broker_bundle_closing *evicting;
 };
 
-static void evicted_run(struct rt_task *task) {
+static void on_evicted(struct rt_task *task) {
     struct broker_bundle_closing *evicting =
         rt_container_of(task, struct broker_bundle_closing, task);
     evicting->done(evicting);
 }
 
-static void one_left(struct broker_topics *topics, struct broker_bundle_closing *evicting) {
+static void pending_drop(struct broker_topics *topics, struct broker_bundle_closing *evicting) {
     if (--evicting->left) return;
-    rt_task_init(&evicting->task, evicted_run, "broker.evicted");
+    rt_task_init(&evicting->task, on_evicted, "broker.evicted");
     rt_defer(topics->loop, &evicting->task);
 }
 
@@ -27,7 +27,8 @@ static void on_ended(struct broker_ending *ending, rt_err err) {
     if (--evicting->left == 0) evicting->done(evicting);
 }
 
-static bool is_in(const struct broker_bundle_closing *evicting, const struct broker_name *name) {
+static bool is_in_bundle(const struct broker_bundle_closing *evicting,
+                         const struct broker_name *name) {
     return rt_bytes_equal(broker_name_namespace(name), evicting->space) &&
            broker_range_has(&evicting->range, name->full);
 }
@@ -49,7 +50,7 @@ void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_clos
     struct broker_topic *topic, *next;
     evicting->left = 1;  // until this function ends
     HASH_ITER (hh, topics->items, topic, next) {
-        if (!is_in(evicting, &topic->name) || asks_for_owner(topic)) continue;
+        if (!is_in_bundle(evicting, &topic->name) || asks_for_owner(topic)) continue;
         topic->is_evicted = true;
         if (reads_policies(topic)) continue;
         struct leaving *leaving = RT_NEW(struct leaving);
@@ -58,7 +59,7 @@ void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_clos
         evicting->left++;
         broker_topic_end(topic, &leaving->ending, false);
     }
-    one_left(topics, evicting);
+    pending_drop(topics, evicting);
 }
 
 // Ends the requests that wait for topics whose log is closing. Such a topic outlives their
@@ -66,17 +67,18 @@ void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_clos
 void broker_topics_refuse_waiting(struct broker_topics *topics,
                                   const struct broker_bundle_closing *evicting) {
     for (struct broker_topic *topic = topics->items; topic; topic = topic->hh.next) {
-        if (topic->is_log_closing && is_in(evicting, &topic->name)) broker_topic_waits_end(topic);
+        if (topic->is_log_closing && is_in_bundle(evicting, &topic->name))
+            broker_topic_waits_end(topic);
     }
 }
 
-void broker_topics_name_open(const struct broker_topics *topics,
-                             const struct broker_bundle_closing *evicting) {
+void broker_topics_log_unclosed(const struct broker_topics *topics,
+                                const struct broker_bundle_closing *evicting) {
     enum { NAMED_MAX = 100 };
     const struct broker_topic *topic, *next;
     size_t count = 0;
     HASH_ITER (hh, topics->items, topic, next) {
-        if (!is_in(evicting, &topic->name) || asks_for_owner(topic) || reads_policies(topic))
+        if (!is_in_bundle(evicting, &topic->name) || asks_for_owner(topic) || reads_policies(topic))
             continue;
         if (count++ < NAMED_MAX)
             rt_log_warn("broker", "a topic takes long to close topic=%s", topic->full);

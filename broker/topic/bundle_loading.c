@@ -40,7 +40,7 @@ static void load_free(struct bundle_load *load) {
     broker_topics_drop(topics);
 }
 
-static void go_on(struct broker_topics *topics) {
+static void loads_schedule(struct broker_topics *topics) {
     struct rt_timer *timer = &topics->bundle_loads.timer;
     if (topics->is_closing || rt_list_is_empty(&topics->bundle_loads.items)) return;
     rt_timer_after(timer, PACE_MS * RT_NS_PER_MS);
@@ -66,10 +66,10 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     if (err) op->name_count = 0;  // RT_ENOTFOUND: the namespace has no topic yet
     load->has_failed = err && err != RT_ENOTFOUND;
     if (!op->name_count) load_end(load);
-    go_on(topics);
+    loads_schedule(topics);
 }
 
-static void list(struct bundle_load *load) {
+static void topics_list(struct bundle_load *load) {
     struct rt_buf path = {0};
     rt_buf_print(&path, "/managed-ledgers/%.*s/persistent", (int)load->space.size,
                  (const char *)load->space.data);
@@ -92,7 +92,7 @@ static void on_opened(struct broker_wait *wait, rt_err err) {
     // was deleted).
     load->has_failed |= err && err != RT_ELOCKED && err != RT_ENOTFOUND;
     if (!load->opening && load->next == load->op.name_count) load_end(load);
-    go_on(topics);
+    loads_schedule(topics);
 }
 
 static bool has_range(const struct bundle_load *load, struct rt_bytes full) {
@@ -137,7 +137,7 @@ static void open_next(struct bundle_load *load) {
 
 // Goes on with the next names. Names of other bundles and loops are skipped quickly, but only some
 // of them in each turn, so that the loop is not blocked.
-static void names_go_on(struct bundle_load *load) {
+static void topics_open_next(struct bundle_load *load) {
     enum { NAMES_AT_ONCE = 1000 };
     struct broker_topics *topics = load->topics;
     for (unsigned i = 0; i < NAMES_AT_ONCE && load->next < load->op.name_count &&
@@ -149,7 +149,7 @@ static void names_go_on(struct bundle_load *load) {
 
 // Continues all loads that are not waiting for a result. When a listing or the loading of a topic
 // ends, the timer is started again.
-static void fire(struct rt_timer *timer) {
+static void loads_fire(struct rt_timer *timer) {
     struct broker_topics *topics = rt_container_of(timer, struct broker_topics, bundle_loads.timer);
     uint64_t now_ns = rt_loop_now(topics->loop), next_ns = UINT64_MAX;
     bool has_clients = topics->loading_count > topics->bundle_loads.opening;
@@ -159,9 +159,9 @@ static void fire(struct rt_timer *timer) {
             if (load->after_ns < next_ns) next_ns = load->after_ns;
         } else if (has_clients || (load->is_listed && !load->is_listing)) {
             next_ns = now_ns + PACE_MS * RT_NS_PER_MS;
-            if (!has_clients) names_go_on(load);
+            if (!has_clients) topics_open_next(load);
         } else if (!load->is_listing) {
-            list(load);
+            topics_list(load);
         }
     }
     if (next_ns != UINT64_MAX && !rt_list_is_empty(&topics->bundle_loads.items))
@@ -188,12 +188,12 @@ void broker_bundle_load(struct broker_topics *topics, struct rt_bytes space,
     }
     rt_buf_append(&load->ranges, RT_BYTES((const uint8_t *)range, sizeof(*range)));
     load->after_ns = rt_loop_now(topics->loop) + GATHER_MS * RT_NS_PER_MS;
-    go_on(topics);
+    loads_schedule(topics);
 }
 
 void broker_bundle_loads_init(struct broker_topics *topics) {
     rt_list_init(&topics->bundle_loads.items);
-    rt_timer_init(&topics->bundle_loads.timer, topics->loop, fire, "broker.bundle_loads");
+    rt_timer_init(&topics->bundle_loads.timer, topics->loop, loads_fire, "broker.bundle_loads");
 }
 
 void broker_bundle_loads_close(struct broker_topics *topics) {

@@ -203,8 +203,8 @@ static void copies_review(struct broker_chunking *self, const struct broker_loos
     }
 }
 
-static bool parts_keep(struct broker_subscription *subscription, struct broker_chunk_key key,
-                       uint64_t ordinal) {
+static bool is_kept_by_feature(struct broker_subscription *subscription,
+                               struct broker_chunk_key key, uint64_t ordinal) {
     key.slot = 0;
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         if (part->kind->is_chunk_needed && part->kind->is_chunk_needed(subscription, &key, ordinal))
@@ -228,7 +228,7 @@ static void group_review(struct broker_chunking *self, struct broker_loose_group
         first_chunk_abandon(self, group);
     for (uint32_t i = 0; i < group->count; i++) {
         if (!group->items[i].index || group->items[i].ordinal >= unsettled) break;
-        if (parts_keep(self->subscription, group->key, group->items[i].ordinal)) break;
+        if (is_kept_by_feature(self->subscription, group->key, group->items[i].ordinal)) break;
         self->discard(self->subscription, group->items[i].ordinal);
     }
     (void)group_prune(self, group);

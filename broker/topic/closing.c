@@ -13,7 +13,7 @@ static void on_log_closed(struct rt_task *task) {
     topic->log = NULL;
     topic->is_log_closing = false;
     if (!rt_list_is_empty(&topic->waiting)) broker_topic_tell(topic);
-    broker_topic_maybe_closed(topic);
+    broker_topic_free_if_idle(topic);
 }
 
 static void on_log_deleted(struct managed_op *op, rt_err err) {
@@ -54,17 +54,17 @@ static void log_delete(struct broker_topic *topic) {
     managed_ledger_delete(topic->log, &trimming->op, on_log_deleted);
 }
 
-static void ending_run(struct rt_task *task) {
+static void on_ending_due(struct rt_task *task) {
     struct broker_ending *ending = rt_container_of(task, struct broker_ending, task);
     ending->done(ending, ending->err);
 }
 
-static void endings_tell(struct broker_topic *topic) {
+static void endings_notify(struct broker_topic *topic) {
     while (!rt_list_is_empty(&topic->endings)) {
         struct broker_ending *ending =
             rt_container_of(rt_list_pop_front(&topic->endings), struct broker_ending, link);
         if (!ending->err) ending->err = topic->err;
-        rt_task_init(&ending->task, ending_run, "broker.topic_ended");
+        rt_task_init(&ending->task, on_ending_due, "broker.topic_ended");
         rt_defer(topic->loop, &ending->task);
     }
 }
@@ -75,16 +75,16 @@ void broker_topics_hold(struct broker_topics *topics) {
 
 void broker_topics_drop(struct broker_topics *topics) {
     topics->holds--;
-    broker_topics_maybe_closed(topics);
+    broker_topics_close_if_idle(topics);
 }
 
-void broker_topics_maybe_closed(struct broker_topics *topics) {
+void broker_topics_close_if_idle(struct broker_topics *topics) {
     if (!topics->closed || topics->items || topics->holds) return;
     broker_namespaces_close(&topics->spaces, topics->closed);
     topics->closed = NULL;
 }
 
-void broker_topic_maybe_closed(struct broker_topic *topic) {
+void broker_topic_free_if_idle(struct broker_topic *topic) {
     struct broker_topics *topics = topic->topics;
     if (topic->state != BROKER_TOPIC_CLOSING || topic->holds || topic->trimming) return;
     if (topic->log) {
@@ -95,7 +95,7 @@ void broker_topic_maybe_closed(struct broker_topic *topic) {
         managed_ledger_close(topic->log, &topic->task);
         return;
     }
-    endings_tell(topic);
+    endings_notify(topic);
     broker_topic_retry_end(topic);
     broker_admission_fini(topic);
     broker_limits_fini(topic);
@@ -112,7 +112,7 @@ void broker_topic_maybe_closed(struct broker_topic *topic) {
     rt_free(topic->writes);
     rt_free(topic->full);
     rt_free(topic);
-    broker_topics_maybe_closed(topics);
+    broker_topics_close_if_idle(topics);
 }
 
 void broker_topic_close(struct broker_topic *topic) {
@@ -140,7 +140,7 @@ static void topic_end(struct broker_topic *topic, struct broker_ending *ending, 
     rt_list_push_back(&topic->endings, &ending->link);
     if (is_late) return;
     topic->is_deleting = deletes;
-    if (deletes) broker_deleted_partition_note(topic);
+    if (deletes) broker_deleted_partition_record(topic);
     broker_topic_close(topic);
 }
 

@@ -53,7 +53,7 @@ static bool item_renew(struct broker_common *common, const struct broker_topic *
     return was_there;
 }
 
-void broker_deleted_partition_note(const struct broker_topic *topic) {
+void broker_deleted_partition_record(const struct broker_topic *topic) {
     struct broker_topics *topics = topic->topics;
     if (!topic->has_whole || !broker_topic_is_used(topic) || topics->is_closing) return;
     if (!broker_common_of(topics, &kind))

@@ -8,7 +8,7 @@
 #include "broker/topic/topic.h"
 
 // Called when a topic is about to be deleted, before its clients are disconnected.
-void broker_deleted_partition_note(const struct broker_topic *topic);
+void broker_deleted_partition_record(const struct broker_topic *topic);
 // Whether a topic with the name of a partition may be created without a partitioned topic. It may
 // not for a replicator, and not while the clients of a deleted partition keep asking for it.
 bool broker_partition_may_stand_alone(const struct broker_topic *topic);

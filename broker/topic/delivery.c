@@ -11,7 +11,7 @@
 
 bool broker_topic_lacks_memory(const struct broker_topic *topic, uint64_t ordinal) {
     return rt_budget_is_tight(rt_flight_budget(topic->loop, topic->account)) &&
-           !managed_ledger_is_at_hand(topic->log, ordinal);
+           !managed_ledger_is_in_tail(topic->log, ordinal);
 }
 
 bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordinal, bool has_turn,
@@ -19,7 +19,7 @@ bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordin
                                 void (*run)(struct rt_account_wait *wait)) {
     bool is_behind =
         !has_turn && rt_account_has_waiting(topic->account, topic->loop, RT_WAITS_MEMORY);
-    if (is_behind ? managed_ledger_is_at_hand(topic->log, ordinal)
+    if (is_behind ? managed_ledger_is_in_tail(topic->log, ordinal)
                   : !broker_topic_lacks_memory(topic, ordinal))
         return false;
     rt_account_await_memory(topic->account, topic->loop, wait, run);
@@ -54,9 +54,9 @@ static int64_t limit_raised(int64_t limit, double rate) {
     return limit > 0 && limit < INT64_MAX / 2 ? limit + (int64_t)rate : limit;
 }
 
-void broker_dispatch_rate_take(const struct broker_topic *topic, struct broker_rate *rate,
-                               const struct broker_rate_limit *limit, uint64_t messages,
-                               uint64_t bytes) {
+void broker_dispatch_rate_charge(const struct broker_topic *topic, struct broker_rate *rate,
+                                 const struct broker_rate_limit *limit, uint64_t messages,
+                                 uint64_t bytes) {
     struct broker_rate_limit raised = *limit;
     uint64_t now_ns = rt_loop_now(topic->loop);
     if (limit->adds_publishes) {
@@ -66,26 +66,26 @@ void broker_dispatch_rate_take(const struct broker_topic *topic, struct broker_r
     broker_rate_take(rate, &raised, now_ns, messages, bytes);
 }
 
-static void rates_take(struct broker_subscription *subscription, uint32_t messages,
-                       uint64_t bytes) {
+static void rates_charge(struct broker_subscription *subscription, uint32_t messages,
+                         uint64_t bytes) {
     struct broker_topic *topic = subscription->topic;
     uint64_t now_ns = rt_loop_now(topic->loop);
     struct broker_shared_rate *all = &topic->topics->dispatching;
-    broker_dispatch_rate_take(topic, &topic->dispatched, &topic->settings.dispatch, messages,
-                              bytes);
-    broker_dispatch_rate_take(topic, &subscription->dispatched,
-                              broker_subscription_rate(subscription), messages, bytes);
+    broker_dispatch_rate_charge(topic, &topic->dispatched, &topic->settings.dispatch, messages,
+                                bytes);
+    broker_dispatch_rate_charge(topic, &subscription->dispatched,
+                                broker_subscription_rate(subscription), messages, bytes);
     broker_rate_take(&all->rate, &all->share, now_ns, messages, bytes);
 }
 
-static bool limits(const struct broker_rate_limit *limit) {
+static bool has_limit(const struct broker_rate_limit *limit) {
     return limit->messages > 0 || limit->bytes > 0;
 }
 
 bool broker_subscription_has_rate(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
-    return limits(&topic->settings.dispatch) || limits(&topic->topics->dispatching.share) ||
-           limits(broker_subscription_rate(subscription));
+    return has_limit(&topic->settings.dispatch) || has_limit(&topic->topics->dispatching.share) ||
+           has_limit(broker_subscription_rate(subscription));
 }
 
 void broker_subscription_charge(struct broker_subscription *subscription,
@@ -93,7 +93,8 @@ void broker_subscription_charge(struct broker_subscription *subscription,
     struct broker_topics *topics = subscription->topic->topics;
     struct broker_shared_rate *all = &topics->dispatching;
     uint32_t messages = topics->counts_batches ? 1 : sent->messages;
-    if (broker_subscription_has_rate(subscription)) rates_take(subscription, messages, sent->bytes);
+    if (broker_subscription_has_rate(subscription))
+        rates_charge(subscription, messages, sent->bytes);
     all->used.messages += messages;
     all->used.bytes += sent->bytes;
 }
@@ -259,8 +260,8 @@ static void chunk_send(struct broker_subscription *subscription,
 }
 
 // A chunk that is lost for good is queued for redelivery, so that dispatch reports or skips it.
-static void chunks_take(struct broker_subscription *subscription, const struct managed_read *read,
-                        rt_err err) {
+static void read_chunks_send(struct broker_subscription *subscription,
+                             const struct managed_read *read, rt_err err) {
     if (err && !(err == RT_ENOTFOUND && read->gone)) return broker_topic_retry(subscription->topic);
     struct broker_pending *lost = err ? broker_pending_of(subscription, read->first) : NULL;
     if (lost) broker_pending_time_out(lost);
@@ -273,7 +274,7 @@ static void on_chunks_read(struct managed_read *read, rt_err err) {
     struct broker_topic *topic = reading->topic;
     if (reading->chunks) {
         reading->chunks->reading = NULL;
-        chunks_take(reading->chunks->subscription, read, err);
+        read_chunks_send(reading->chunks->subscription, read, err);
     }
     managed_read_fini(read);
     rt_free(reading);

@@ -30,8 +30,8 @@ bool broker_subscription_awaits_memory(struct broker_subscription *subscription,
 // Whether the subscription, its topic or the broker has a limit of the dispatch rate.
 bool broker_subscription_has_rate(const struct broker_subscription *subscription);
 // As broker_rate_take(). A limit that is relative to the publish rate is raised by the topic's.
-void broker_dispatch_rate_take(const struct broker_topic *topic, struct broker_rate *rate,
-                               const struct broker_rate_limit *limit, uint64_t messages,
-                               uint64_t bytes);
+void broker_dispatch_rate_charge(const struct broker_topic *topic, struct broker_rate *rate,
+                                 const struct broker_rate_limit *limit, uint64_t messages,
+                                 uint64_t bytes);
 
 #endif

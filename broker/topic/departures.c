@@ -16,7 +16,7 @@ struct departure {
     struct rt_timer timeout;
 };
 
-static void depart(struct departure *departure, const struct broker_urls *urls) {
+static void departure_finish(struct departure *departure, const struct broker_urls *urls) {
     rt_list_remove(&departure->link);
     rt_timer_cancel(&departure->timeout);
     while (!rt_list_is_empty(&departure->notices)) {
@@ -30,7 +30,7 @@ static void depart(struct departure *departure, const struct broker_urls *urls) 
 }
 
 static void on_timeout(struct rt_timer *timer) {
-    depart(rt_container_of(timer, struct departure, timeout), NULL);
+    departure_finish(rt_container_of(timer, struct departure, timeout), NULL);
 }
 
 void broker_departures_init(struct broker_topics *topics) {
@@ -39,7 +39,7 @@ void broker_departures_init(struct broker_topics *topics) {
 
 void broker_departures_close(struct broker_topics *topics) {
     while (!rt_list_is_empty(&topics->departures))
-        depart(rt_container_of(topics->departures.next, struct departure, link), NULL);
+        departure_finish(rt_container_of(topics->departures.next, struct departure, link), NULL);
 }
 
 void broker_departure_begin(struct broker_topics *topics, struct rt_bytes space,
@@ -95,13 +95,13 @@ struct end {
     bool has_urls;
 };
 
-static void end_run(struct rt_task *task) {
+static void on_departure_end(struct rt_task *task) {
     struct end *end = rt_container_of(task, struct end, task);
     rt_list_each_safe (node, &end->topics->departures) {
         struct departure *departure = rt_container_of(node, struct departure, link);
         if (rt_bytes_equal(rt_buf_bytes(&departure->space), end->space) &&
             departure->range.low == end->range.low && departure->range.high == end->range.high)
-            depart(departure, end->has_urls ? &end->urls : NULL);
+            departure_finish(departure, end->has_urls ? &end->urls : NULL);
     }
     rt_arena_fini(&end->arena);
     rt_free(end);
@@ -115,6 +115,6 @@ void broker_departure_end(struct broker_topics *topics, struct rt_bytes space,
     end->space = rt_arena_copy(&end->arena, space);
     end->has_urls = urls != NULL;
     if (urls) end->urls = broker_urls_copy(urls, &end->arena);
-    rt_task_init(&end->task, end_run, "broker.departed");
+    rt_task_init(&end->task, on_departure_end, "broker.departed");
     rt_post(topics->loop, &end->task);
 }

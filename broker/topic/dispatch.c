@@ -70,7 +70,7 @@ static void skip(struct broker_subscription *subscription, const struct managed_
 
 // Returns true if a rate limit permits no delivery now. The dispatch runs again when it does.
 static bool is_throttled(struct broker_subscription *subscription) {
-    uint64_t wait_ns = broker_subscription_throttled(subscription);
+    uint64_t wait_ns = broker_subscription_throttle_ns(subscription);
     if (wait_ns) rt_timer_after(&subscription->throttle, wait_ns);
     return wait_ns != 0;
 }
@@ -393,7 +393,7 @@ static size_t read_size_bound(const struct broker_topic *topic, uint64_t ordinal
 
 static bool waits_for_memory(struct broker_subscription *subscription, uint64_t ordinal) {
     const struct broker_topic *topic = subscription->topic;
-    if (managed_ledger_is_at_hand(topic->log, ordinal)) return false;
+    if (managed_ledger_is_in_tail(topic->log, ordinal)) return false;
     if (broker_subscription_awaits_memory(subscription, ordinal)) return true;
     const struct broker_consumer *consumer = recipient(subscription);
     return consumer && consumer->window &&
@@ -460,7 +460,8 @@ static void sparse_start(struct broker_subscription *subscription, uint64_t coun
 }
 
 // A sparse read leaves out withheld entries. One of them may have become due since, which
-// broker_subscription_due ignores until the dispatch has passed it. This is called at that moment.
+// broker_subscription_mark_due ignores until the dispatch has passed it. This is called at that
+// moment.
 static void gap_pass(struct broker_subscription *subscription) {
     const struct managed_entry *next = &subscription->reading->read.entries[subscription->read_at];
     uint64_t ordinal = next[-1].ordinal;
@@ -468,7 +469,7 @@ static void gap_pass(struct broker_subscription *subscription) {
         subscription->reading->is_from_part || !broker_subscription_is_shared(subscription))
         return;
     while ((ordinal = next_open(subscription, ordinal + 1)) < next->ordinal)
-        broker_subscription_due(subscription, ordinal);
+        broker_subscription_mark_due(subscription, ordinal);
 }
 
 static void read_start(struct broker_subscription *subscription, enum broker_reads reads,

@@ -63,7 +63,7 @@ void broker_field_write_bytes(struct rt_writer *w, uint32_t field, struct rt_byt
     rt_write_bytes(w, value);
 }
 
-static void added_write(const struct broker_entry_edit *edit, struct rt_writer *w) {
+static void additions_write(const struct broker_entry_edit *edit, struct rt_writer *w) {
     for (size_t i = 0; i < edit->added_count; i++) {
         length_write(w, PROTO_METADATA_PROPERTIES,
                      proto_pb_size(&proto_pulsar_property_message, &edit->added[i]));
@@ -91,12 +91,12 @@ static bool metadata_write(struct rt_bytes metadata, const struct broker_entry_e
     bool has_added = false;
     for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
         if (!has_added && item.number >= PROTO_METADATA_PROPERTIES) {
-            added_write(edit, w);
+            additions_write(edit, w);
             has_added = true;
         }
         if (!is_dropped(edit, &item)) rt_write_bytes(w, RT_BYTES(begin, (size_t)(r.at - begin)));
     }
-    if (!has_added) added_write(edit, w);
+    if (!has_added) additions_write(edit, w);
     rt_write_bytes(w, edit->fields);
     return !rt_reader_failed(&r);
 }

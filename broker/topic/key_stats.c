@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-static const struct broker_slot_item *highest(const struct broker_keys *keys) {
+static const struct broker_slot_item *highest_share(const struct broker_keys *keys) {
     return broker_slot_index_before(&keys->shares, BROKER_SLOTS);
 }
 
@@ -43,7 +43,7 @@ size_t broker_key_stats_ranges(const struct broker_keys *keys, const struct brok
             list[count++] = range_of(keys, share);
     }
     // On a ring, the lowest point also has the slots after the highest one.
-    const struct broker_slot_item *last = highest(keys);
+    const struct broker_slot_item *last = highest_share(keys);
     if (!keys->is_sticky && last && last->number < BROKER_SLOTS - 1 &&
         broker_keys_owner(keys, BROKER_SLOTS - 1) == member)
         list[count++] = (struct broker_slot_range){(int32_t)last->number + 1, BROKER_SLOTS - 1};

@@ -52,7 +52,7 @@ bool broker_limits_subscription(const struct broker_topic *topic, struct broker_
 bool broker_limits_subscriptions(const struct broker_topic *topic, struct broker_refusal *refusal) {
     const struct broker_subscription *subscription, *next;
     if (!topic->settings.subscriptions_max) return true;
-    uint64_t count = broker_topic_subscribing(topic);
+    uint64_t count = broker_topic_subscribing_count(topic);
     HASH_ITER (hh, topic->subscriptions, subscription, next)
         count += subscription->cursor && !subscription->is_mirror &&
                  !broker_label_is_own(rt_bytes_of(subscription->name));

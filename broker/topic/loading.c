@@ -21,7 +21,7 @@ static void loading_end(struct broker_topic *topic) {
 }
 
 // Completes the requests that wait for the topic. One of them may close it.
-static void loaded(struct broker_topic *topic) {
+static void load_complete(struct broker_topic *topic) {
     bool has_failed = topic->err != RT_OK, is_outdated = topic->loading->is_outdated;
     topic->state = BROKER_TOPIC_READY;
     topic->topics->loading_count--;
@@ -37,16 +37,16 @@ static void loaded(struct broker_topic *topic) {
     broker_topic_drop(topic);
 }
 
-static void not_served(struct broker_topic *topic) {
+static void not_served_fail(struct broker_topic *topic) {
     broker_topic_fail(topic, RT_ELOCKED,
                       "Namespace bundle for topic not served by this instance. "
                       "Please redo the lookup.");
-    loaded(topic);
+    load_complete(topic);
 }
 
 void broker_topic_released(struct broker_topic *topic) {
-    if (topic->state == BROKER_TOPIC_LOADING) return loaded(topic);
-    broker_topic_maybe_closed(topic);
+    if (topic->state == BROKER_TOPIC_LOADING) return load_complete(topic);
+    broker_topic_free_if_idle(topic);
 }
 
 static void on_cursors(struct meta_record_op *op, rt_err err) {
@@ -81,7 +81,7 @@ static void on_followed(struct managed_events *events) {
     broker_topic_wake(topic);
 }
 
-static void path_of(const struct broker_topic *topic, struct rt_buf *path) {
+static void record_path_print(const struct broker_topic *topic, struct rt_buf *path) {
     rt_buf_print(path, "/managed-ledgers/");
     broker_name_managed(&topic->name, path);
 }
@@ -104,7 +104,7 @@ void broker_topic_converted(struct broker_topic *topic) {
             return;
     }
     rt_arena_clear(&topic->loading->arena);
-    path_of(topic, &path);
+    record_path_print(topic, &path);
     meta_record_list(topic->topics->storage->context.records, &topic->loading->record,
                      rt_buf_bytes(&path), &topic->loading->arena, NULL, on_cursors);
     rt_buf_fini(&path);
@@ -120,7 +120,7 @@ static void on_log(struct managed_open *open, rt_err err) {
             missing_topic_fail(topic);
         else
             broker_topic_fail(topic, err, open->why.text);
-        return loaded(topic);
+        return load_complete(topic);
     }
     topic->log = open->ledger;
     if (open->unrecovered) broker_topic_fail(topic, RT_EUNREACHABLE, open->why.text);
@@ -129,18 +129,18 @@ static void on_log(struct managed_open *open, rt_err err) {
     broker_topic_converted(topic);
 }
 
-static void fleeting_open(struct broker_topic *topic) {
+static void non_persistent_open(struct broker_topic *topic) {
     if (topic->creates)
-        topic->log = managed_ledger_fleeting(&topic->topics->storage->context, topic->full);
+        topic->log = managed_ledger_non_persistent(&topic->topics->storage->context, topic->full);
     else
         missing_topic_fail(topic);
-    loaded(topic);
+    load_complete(topic);
 }
 
 // Opening the log takes the topic from the broker that has it now.
 static void log_open(struct broker_topic *topic) {
-    if (topic->is_evicted) return not_served(topic);
-    if (!topic->name.is_persistent) return fleeting_open(topic);
+    if (topic->is_evicted) return not_served_fail(topic);
+    if (!topic->name.is_persistent) return non_persistent_open(topic);
     struct managed_options options = topic->topics->options;
     struct rt_buf name = {0};
     broker_name_managed(&topic->name, &name);
@@ -169,7 +169,7 @@ static void log_open(struct broker_topic *topic) {
 
 static void claim_fail(struct broker_topic *topic, rt_err err, const char *why) {
     broker_topic_fail(topic, err, why);
-    loaded(topic);
+    load_complete(topic);
 }
 
 static void on_record_synced(struct meta_record_op *op, rt_err err) {
@@ -186,7 +186,7 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
     struct rt_buf path = {0};
     if (!err) return log_open(topic);
     if (err != RT_EACCESS) return claim_fail(topic, err, why);
-    path_of(topic, &path);
+    record_path_print(topic, &path);
     meta_record_follow(topic->topics->storage->context.records, &topic->loading->record,
                        rt_buf_bytes(&path), &topic->loading->arena, NULL, on_record_synced);
     rt_buf_fini(&path);
@@ -204,7 +204,7 @@ static void log_open_or_claim(struct broker_topic *topic) {
     if (!topic->creates || topic->has_whole ||
         !broker_tenant_limits_topics(topic->loop, &topic->name))
         return log_open(topic);
-    path_of(topic, &path);
+    record_path_print(topic, &path);
     meta_record_stat(topic->topics->storage->context.records, &topic->loading->record,
                      rt_buf_bytes(&path), on_own_record);
     rt_buf_fini(&path);
@@ -226,12 +226,12 @@ static bool is_counted(const struct broker_name *neighbour, struct rt_bytes enco
     return !is_internal;
 }
 
-static void on_neighbours(struct meta_record_op *op, rt_err err) {
+static void on_namespace_topics(struct meta_record_op *op, rt_err err) {
     struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
     struct rt_buf local = {0};
     if (err && err != RT_ENOTFOUND) {
         broker_topic_fail(topic, err, "the topics of its namespace could not be counted");
-        return loaded(topic);
+        return load_complete(topic);
     }
     bool is_there = broker_topic_is_internal(&topic->name);
     uint32_t count = 0;
@@ -243,7 +243,7 @@ static void on_neighbours(struct meta_record_op *op, rt_err err) {
     rt_buf_fini(&local);
     if (is_there || count < topic->loading->topics_max) return log_open_or_claim(topic);
     broker_topic_fail(topic, RT_EACCESS, "Exceed maximum number of topics in namespace.");
-    loaded(topic);
+    load_complete(topic);
 }
 
 static void log_open_or_count(struct broker_topic *topic) {
@@ -255,7 +255,7 @@ static void log_open_or_count(struct broker_topic *topic) {
                  (const char *)name->space.data);
     rt_arena_clear(&topic->loading->arena);
     meta_record_list(topic->topics->storage->context.records, &topic->loading->record,
-                     rt_buf_bytes(&path), &topic->loading->arena, NULL, on_neighbours);
+                     rt_buf_bytes(&path), &topic->loading->arena, NULL, on_namespace_topics);
     rt_buf_fini(&path);
 }
 
@@ -277,17 +277,17 @@ static void creation_check_name(struct broker_topic *topic) {
     topic->loading->is_name_unknown = true;
 }
 
-static void on_whole(struct meta_record_op *op, rt_err err) {
+static void on_partitioned(struct meta_record_op *op, rt_err err) {
     struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
     struct broker_partitions whole = {0};
     if (err && err != RT_ENOTFOUND) {
         broker_topic_fail(topic, err, "its partitioned topic could not be read");
-        return loaded(topic);
+        return load_complete(topic);
     }
     if (!err) {
         struct rt_buf *source = &topic->loading->shadow_source;
         whole = broker_partitions_read(op->data);
-        broker_whole_take(topic, op->data);
+        broker_whole_apply(topic, op->data);
         broker_partitions_source(op->data, topic->name.partition, source);
         if (source->size) rt_buf_append(source, RT_BYTES("", 1));
     }
@@ -304,14 +304,14 @@ static void on_whole(struct meta_record_op *op, rt_err err) {
 
 // Rereads a missing record, since a lagging server may lack that of a new topic. The partition
 // would then run without its properties, which can have a longer retention than the default.
-static void on_whole_read(struct meta_record_op *op, rt_err err) {
+static void on_partitioned_read(struct meta_record_op *op, rt_err err) {
     struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
     struct rt_buf path = {0};
-    if (err != RT_ENOTFOUND) return on_whole(op, err);
+    if (err != RT_ENOTFOUND) return on_partitioned(op, err);
     broker_whole_leave(topic);
     broker_partitions_path(&topic->name, &path);
     meta_record_follow(topic->topics->storage->context.records, op, rt_buf_bytes(&path),
-                       &topic->loading->arena, broker_whole_join(topic), on_whole);
+                       &topic->loading->arena, broker_whole_join(topic), on_partitioned);
     rt_buf_fini(&path);
 }
 
@@ -331,12 +331,13 @@ static void policies_end(struct broker_topic *topic) {
 
 static void on_policies(struct broker_topic *topic, rt_err err) {
     policies_end(topic);
-    if (topic->is_evicted) return not_served(topic);  // the bundle was given up meanwhile
+    if (topic->is_evicted) return not_served_fail(topic);  // the bundle was given up meanwhile
     if (err) {
         broker_topic_fail(topic, err,
                           err == RT_ETIMEDOUT ? "Failed to load topic within timeout"
                                               : "its policies could not be read");
-        return loaded(topic);  // even for a forced deletion: the policies may name shadow topics
+        return load_complete(
+            topic);  // even for a forced deletion: the policies may name shadow topics
     }
     broker_topic_override(topic, &topic->settings);
     if (topic->name.partition < 0) creation_check_name(topic);
@@ -346,7 +347,7 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
     broker_partitions_path(&topic->name, &path);
     meta_record_read(topic->topics->storage->context.records, &topic->loading->record,
                      rt_buf_bytes(&path), &topic->loading->arena, broker_whole_join(topic),
-                     on_whole_read);
+                     on_partitioned_read);
     rt_buf_fini(&path);
 }
 
@@ -361,19 +362,19 @@ static bool is_needed_by_deletion(const struct broker_topic *topic) {
            broker_name_holds_delays(&topic->name);
 }
 
-static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                     rt_err err) {
+static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                         rt_err err) {
     struct broker_topic *topic = rt_container_of(wait, struct broker_topic_loading, space)->topic;
     if (err) {
         broker_topic_fail(topic, err,
                           err == RT_ENOTFOUND ? "Namespace not found" : "metadata failed");
-        return loaded(topic);
+        return load_complete(topic);
     }
     // Avoids a deadlock: the bundle waits for this topic, and the policies may wait for the bundle.
-    if (topic->is_evicted) return not_served(topic);
+    if (topic->is_evicted) return not_served_fail(topic);
     if (space->is_deleted && !is_needed_by_deletion(topic)) {
         broker_topic_fail(topic, RT_ELOCKED, "The namespace is being deleted");
-        return loaded(topic);
+        return load_complete(topic);
     }
     topic->settings = space->settings;
     topic->loading->topics_max = space->creation.topics_max;
@@ -392,8 +393,8 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
 // OWNER OF THE BUNDLE. If the namespace does not exist, its bundle has no owner, and reading the
 // namespace's policies reports the error.
 
-static void space_get(struct broker_topic *topic) {
-    topic->loading->space.done = on_space;
+static void namespace_get(struct broker_topic *topic) {
+    topic->loading->space.done = on_namespace;
     broker_namespace_get(&topic->topics->spaces, topic->name.tenant, topic->name.space,
                          &topic->loading->space);
 }
@@ -402,18 +403,19 @@ static void on_owner(struct broker_ask *ask, rt_err err) {
     struct broker_topic *topic = rt_container_of(ask, struct broker_topic_loading, ask)->topic;
     ask->done = NULL;  // shows bundle_closing.c that the question is answered
     rt_arena_fini(&ask->arena);
-    if (err == RT_ENOTFOUND || (!err && ask->owner == BROKER_OWNER_SELF)) return space_get(topic);
-    if (!err) return not_served(topic);
+    if (err == RT_ENOTFOUND || (!err && ask->owner == BROKER_OWNER_SELF))
+        return namespace_get(topic);
+    if (!err) return not_served_fail(topic);
     broker_topic_fail(topic, err, "its owner could not be found out");
-    loaded(topic);
+    load_complete(topic);
 }
 
-static void owner_ask(struct broker_topic *topic) {
+static void owner_lookup(struct broker_topic *topic) {
     struct broker_topics *topics = topic->topics;
     struct broker_ask *ask = &topic->loading->ask;
-    if (!topics->owners || !broker_owner_matters(&topic->name)) return space_get(topic);
-    broker_ask_topic(ask, &topic->name);
-    if (broker_owners_have(topics->owners, topics->loop, ask)) return space_get(topic);
+    if (!topics->owners || !broker_owner_matters(&topic->name)) return namespace_get(topic);
+    broker_ask_set_topic(ask, &topic->name);
+    if (broker_owners_have(topics->owners, topics->loop, ask)) return namespace_get(topic);
     ask->done = on_owner;
     ask->only_looks = topic->loading->only_held;
     broker_owners_ask(topics->owners, topics->loop, ask);
@@ -464,5 +466,5 @@ void broker_topic_get(struct broker_topics *topics, const struct broker_name *na
     topic->loading->is_forced = wait->is_forced;
     topics->loading_count++;
     rt_list_push_back(&topic->waiting, &wait->link);
-    owner_ask(topic);
+    owner_lookup(topic);
 }

@@ -18,7 +18,7 @@ bool broker_topic_is_read_by_offset(const struct broker_topic *topic) {
     return is_marked && topic->name.is_persistent && !broker_topic_is_internal(&topic->name);
 }
 
-static int64_t limit_take(struct rt_bytes *limits) {
+static int64_t limit_parse(struct rt_bytes *limits) {
     int64_t limit;
     return proto_decimal_read(proto_text_take(limits, ','), &limit) && limit >= 0 ? limit : -1;
 }
@@ -27,9 +27,9 @@ bool broker_stream_limits_read(broker_log_property_fn *property, const void *sou
                                struct broker_stream_limits *limits) {
     struct rt_bytes text = property(source, BROKER_QUEUE_STREAM_PROPERTY);
     if (!text.size || !property(source, BROKER_QUEUE_ID_PROPERTY).size) return false;
-    limits->age_ms = limit_take(&text);
-    limits->bytes = limit_take(&text);
-    limits->segment_bytes = limit_take(&text);
+    limits->age_ms = limit_parse(&text);
+    limits->bytes = limit_parse(&text);
+    limits->segment_bytes = limit_parse(&text);
     return true;
 }
 
@@ -114,7 +114,7 @@ static void rollover_configure(struct broker_topic *topic, struct broker_retenti
     if (configs.compacts)
         is_lowered |= limit_lower(&limits.age_max_ms, configs.compaction_lag_max_ms / 2);
     if (is_lowered) (void)limit_lower(&limits.age_min_ms, LEDGER_AGE_MIN_MS + ledgers * ledgers);
-    managed_ledger_roll_by(topic->log, &limits);
+    managed_ledger_set_roll_limits(topic->log, &limits);
 }
 
 static bool queue_has_identities(const struct broker_topic *topic) {
@@ -140,11 +140,12 @@ static int64_t limit_at_least(int64_t limit, int64_t least) {
 void broker_topic_log_rules_apply(struct broker_topic *topic) {
     const struct broker_retention retention = broker_topic_retention(topic);
     if (queue_has_identities(topic))
-        managed_ledger_retain(topic->log, limit_at_least(retention.ms, BROKER_QUEUE_IDENTITY_MS),
-                              limit_at_least(retention.bytes, BROKER_QUEUE_RECALL_BYTES));
+        managed_ledger_set_retention(topic->log,
+                                     limit_at_least(retention.ms, BROKER_QUEUE_IDENTITY_MS),
+                                     limit_at_least(retention.bytes, BROKER_QUEUE_RECALL_BYTES));
     else
-        managed_ledger_retain(topic->log, retention.ms, retention.bytes);
+        managed_ledger_set_retention(topic->log, retention.ms, retention.bytes);
     const struct ledger_recipe recipe = broker_topic_ledger_recipe(topic);
-    managed_ledger_replicate_by(topic->log, &recipe);
+    managed_ledger_set_replication(topic->log, &recipe);
     if (broker_topic_is_read_by_offset(topic)) rollover_configure(topic, retention);
 }

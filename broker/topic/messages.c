@@ -14,8 +14,8 @@ struct outside {
     bool has_size, is_batch, is_null;
 };
 
-static void outside_note(struct broker_entry_messages *self, const struct proto_pb_item *item,
-                         struct outside *outside) {
+static void outer_field_record(struct broker_entry_messages *self, const struct proto_pb_item *item,
+                               struct outside *outside) {
     struct broker_entry_message *message = outside->message;
     switch (item->number) {
     case PROTO_METADATA_SEQUENCE_ID: message->sequence = item->value; break;
@@ -48,14 +48,14 @@ static void outside_note(struct broker_entry_messages *self, const struct proto_
     }
 }
 
-static bool outside_read(struct broker_entry_messages *self, struct outside *outside) {
+static bool outer_metadata_read(struct broker_entry_messages *self, struct outside *outside) {
     struct rt_reader r = rt_reader_over(self->parts.metadata);
     struct proto_pb_item item;
     self->compression = self->plain_size = 0;
     self->publish_ms = 0;
     self->is_encrypted = false;
     while (proto_pb_next_inline(&r, &item)) {
-        if (item.number != PROTO_METADATA_PROPERTIES) outside_note(self, &item, outside);
+        if (item.number != PROTO_METADATA_PROPERTIES) outer_field_record(self, &item, outside);
     }
     outside->message->properties = broker_entry_properties(&self->parts);
     return !rt_reader_failed(&r);
@@ -98,7 +98,7 @@ RT_ALWAYS_INLINE bool member_read(struct rt_reader *batch, struct broker_entry_m
     return !rt_reader_failed(&r) && !rt_reader_failed(batch);
 }
 
-static rt_err payload_expand(struct broker_entry_messages *self, struct rt_bytes *payload) {
+static rt_err payload_decompress(struct broker_entry_messages *self, struct rt_bytes *payload) {
     size_t plain_max = self->plain_max ? self->plain_max : BROKER_PLAIN_BYTES_MAX;
     *payload = self->parts.payload;
     if (!self->compression) return RT_OK;
@@ -116,7 +116,7 @@ static bool batch_read(struct broker_entry_messages *self, const struct outside 
     uint64_t count = outside->messages;
     uint32_t count_max = self->count_max ? self->count_max : BROKER_BATCH_COUNT_MAX;
     struct rt_bytes payload;
-    if (!count || count > count_max || payload_expand(self, &payload)) return false;
+    if (!count || count > count_max || payload_decompress(self, &payload)) return false;
     if (count > payload.size / MEMBER_BYTES_MIN) return false;
     struct rt_reader r = rt_reader_over(payload);
     self->items = rt_arena_zero(&self->arena, (size_t)count, sizeof(*self->items));
@@ -149,7 +149,7 @@ rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_
     outside.message = rt_arena_alloc(&self->arena, sizeof(*outside.message));
     *outside.message = (struct broker_entry_message){0};
     self->chunked = (struct rt_bytes){0};
-    if (!err && !outside_read(self, &outside)) err = RT_EPROTO;
+    if (!err && !outer_metadata_read(self, &outside)) err = RT_EPROTO;
     if (err) return err;
     self->form = !outside.is_batch    ? BROKER_ENTRY_SINGLE
                  : self->is_encrypted ? BROKER_ENTRY_OPAQUE
@@ -173,7 +173,7 @@ bool broker_entry_value(struct broker_entry_messages *messages,
     *value = message->value;
     if (messages->form == BROKER_ENTRY_BATCH) return true;
     return messages->form == BROKER_ENTRY_SINGLE && !messages->is_chunk &&
-           !payload_expand(messages, value);
+           !payload_decompress(messages, value);
 }
 
 RT_ALWAYS_INLINE bool is_same_key(const struct broker_entry_facts *a,
@@ -201,8 +201,8 @@ enum broker_batch_keys broker_batch_keys(struct broker_entry_facts *facts,
     struct broker_entry_message whole = {0};
     struct rt_bytes payload;
     scratch->parts = facts->parts;
-    if (!outside_read(scratch, &(struct outside){.message = &whole}) || scratch->is_encrypted ||
-        payload_expand(scratch, &payload))
+    if (!outer_metadata_read(scratch, &(struct outside){.message = &whole}) ||
+        scratch->is_encrypted || payload_decompress(scratch, &payload))
         return unread;
     struct rt_reader r = rt_reader_over(payload);
     bool has_first = false;

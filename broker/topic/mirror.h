@@ -25,6 +25,6 @@ struct broker_mirror_state broker_mirror_state(const struct broker_subscription 
 void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_mirror_state state);
 // Whether the subscription keeps no entries and counts for no quota. That is so for a mirror,
 // unless it is a group's and a policy of the topic has turned retention off.
-bool broker_subscription_only_shows(const struct broker_subscription *subscription);
+bool broker_subscription_is_display_only(const struct broker_subscription *subscription);
 
 #endif

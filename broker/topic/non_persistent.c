@@ -20,8 +20,8 @@ static struct broker_consumer *owner_of_key(struct broker_subscription *subscrip
 
 // Returns the active consumer, or for Shared the least recently served consumer with permits, by
 // priority level.
-static struct broker_consumer *recipient(struct broker_subscription *subscription,
-                                         const struct broker_entry_facts *facts) {
+static struct broker_consumer *recipient_choose(struct broker_subscription *subscription,
+                                                const struct broker_entry_facts *facts) {
     if (subscription->type == BROKER_SUB_KEY_SHARED) return owner_of_key(subscription, facts);
     return broker_ready_consumers_first(subscription);
 }
@@ -39,25 +39,26 @@ static void deliver(struct broker_consumer *consumer, const struct broker_delive
 
 // Sends a later chunk to the consumer of the first one, even without permits: the first chunk's
 // permit is still on its way back.
-static void later_chunk_pass(struct broker_subscription *subscription,
-                             const struct broker_delivery *delivery,
-                             const struct broker_chunk *chunk) {
+static void later_chunk_deliver(struct broker_subscription *subscription,
+                                const struct broker_delivery *delivery,
+                                const struct broker_chunk *chunk) {
     struct broker_consumer *consumer = broker_chunking_route_find(subscription, chunk);
     if (consumer && !consumer->events->is_full(consumer)) deliver(consumer, delivery);
 }
 
 // Delivers an entry; filters may divide the messages of a batch among several consumers. `chosen`
 // is NULL if no consumer is chosen yet.
-static void entry_pass(struct broker_subscription *subscription, const struct managed_entry *entry,
-                       const struct broker_entry_facts *facts, struct broker_consumer *chosen) {
+static void entry_deliver(struct broker_subscription *subscription,
+                          const struct managed_entry *entry, const struct broker_entry_facts *facts,
+                          struct broker_consumer *chosen) {
     const struct broker_batch_acks *rest = NULL;
     struct broker_chunk chunk = {0};
     bool is_chunk = facts->is_chunk && broker_subscription_is_shared(subscription) &&
                     broker_chunk_read(facts, &chunk);
     do {
         struct broker_delivery delivery = {.entry = entry, .facts = facts, .batch = rest};
-        if (chunk.index) return later_chunk_pass(subscription, &delivery, &chunk);
-        struct broker_consumer *consumer = chosen ? chosen : recipient(subscription, facts);
+        if (chunk.index) return later_chunk_deliver(subscription, &delivery, &chunk);
+        struct broker_consumer *consumer = chosen ? chosen : recipient_choose(subscription, facts);
         if (!consumer) return;
         if (subscription->is_filtered) {
             if (broker_parts_select_consumer(subscription, &delivery, &consumer)) return;
@@ -71,8 +72,8 @@ static void entry_pass(struct broker_subscription *subscription, const struct ma
 
 // Key_Shared gets the pieces of a batch with several keys. As for a whole batch, a consumer needs
 // only one permit for all of its pieces.
-static void pieces_pass(struct broker_subscription *subscription,
-                        const struct broker_pieces *pieces) {
+static void pieces_deliver(struct broker_subscription *subscription,
+                           const struct broker_pieces *pieces) {
     struct {
         struct broker_entry_facts facts;
         struct broker_consumer *consumer;
@@ -83,13 +84,13 @@ static void pieces_pass(struct broker_subscription *subscription,
     }
     for (uint32_t i = 0; i < pieces->mark.count; i++) {
         const struct managed_entry entry = {.payload = pieces->entries[i]};
-        if (all[i].consumer) entry_pass(subscription, &entry, &all[i].facts, all[i].consumer);
+        if (all[i].consumer) entry_deliver(subscription, &entry, &all[i].facts, all[i].consumer);
     }
     rt_free(all);
 }
 
-void broker_topic_pass(struct broker_topic *topic, const struct broker_entry_facts *facts,
-                       struct rt_slice payload) {
+void broker_topic_pass_through(struct broker_topic *topic, const struct broker_entry_facts *facts,
+                               struct rt_slice payload) {
     const struct managed_entry entry = {.payload = payload};  // every entry has the position 0:0
     struct broker_subscription *subscription = topic->subscriptions;
     struct broker_pieces *pieces = NULL;
@@ -103,9 +104,9 @@ void broker_topic_pass(struct broker_topic *topic, const struct broker_entry_fac
         const bool has_keys = subscription->type == BROKER_SUB_KEY_SHARED;
         if (has_keys && !pieces) broker_mixed_keys_pass(subscription, facts);
         if (has_keys && pieces)
-            pieces_pass(subscription, pieces);
+            pieces_deliver(subscription, pieces);
         else
-            entry_pass(subscription, &entry, facts, NULL);
+            entry_deliver(subscription, &entry, facts, NULL);
     }
     if (pieces) pieces->release(pieces);
 }

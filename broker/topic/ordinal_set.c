@@ -26,7 +26,7 @@ static struct broker_ordinal_block *block_at(const struct broker_ordinal_set *se
 }
 
 // Extends `blocks` to include the block `number`, at the front or at the end.
-static void cover(struct broker_ordinal_set *set, uint64_t number) {
+static void span_extend(struct broker_ordinal_set *set, uint64_t number) {
     if (!set->span) set->first = number;
     size_t before = number < set->first ? (size_t)(set->first - number) : 0;
     size_t last = number < set->first ? 0 : (size_t)(number - set->first);
@@ -48,7 +48,7 @@ bool broker_ordinal_set_add(struct broker_ordinal_set *set, uint64_t ordinal) {
     uint64_t number = ordinal / BLOCK_ORDINALS, bit = UINT64_C(1) << ordinal % 64;
     struct broker_ordinal_block *block = block_at(set, number);
     if (!block) {
-        cover(set, number);
+        span_extend(set, number);
         block = set->blocks[number - set->first] = RT_NEW(struct broker_ordinal_block);
     }
     uint64_t *word = &block->words[ordinal / 64 % WORDS];
@@ -60,7 +60,7 @@ bool broker_ordinal_set_add(struct broker_ordinal_set *set, uint64_t ordinal) {
 }
 
 // Removes empty blocks at the front, so that the array does not grow with the age of the topic.
-static void shrink(struct broker_ordinal_set *set) {
+static void span_shrink(struct broker_ordinal_set *set) {
     size_t gone = 0;
     if (!set->count) return broker_ordinal_set_clear(set);
     while (!set->blocks[gone]) gone++;
@@ -79,7 +79,7 @@ bool broker_ordinal_set_remove(struct broker_ordinal_set *set, uint64_t ordinal)
     if (--block->count) return true;
     rt_free(block);
     set->blocks[number - set->first] = NULL;
-    shrink(set);
+    span_shrink(set);
     return true;
 }
 
@@ -90,7 +90,8 @@ bool broker_ordinal_set_has(const struct broker_ordinal_set *set, uint64_t ordin
 
 // Returns the first member at or after `from` in its block, or with `inverts` the first non-member;
 // 0: none.
-static uint64_t next_in(const struct broker_ordinal_block *block, uint64_t from, bool inverts) {
+static uint64_t next_in_block(const struct broker_ordinal_block *block, uint64_t from,
+                              bool inverts) {
     uint64_t base = from - from % BLOCK_ORDINALS;
     for (unsigned i = (unsigned)(from / 64 % WORDS); i < WORDS; i++) {
         uint64_t word = inverts ? ~block->words[i] : block->words[i];
@@ -106,7 +107,7 @@ uint64_t broker_ordinal_set_next(const struct broker_ordinal_set *set, uint64_t 
     if (from / BLOCK_ORDINALS < set->first) from = set->first * BLOCK_ORDINALS;
     for (uint64_t number = from / BLOCK_ORDINALS; number < end; number++) {
         const struct broker_ordinal_block *block = block_at(set, number);
-        uint64_t found = block ? next_in(block, from, false) : 0;
+        uint64_t found = block ? next_in_block(block, from, false) : 0;
         if (found) return found;
         from = (number + 1) * BLOCK_ORDINALS;
     }
@@ -116,7 +117,7 @@ uint64_t broker_ordinal_set_next(const struct broker_ordinal_set *set, uint64_t 
 uint64_t broker_ordinal_set_next_free(const struct broker_ordinal_set *set, uint64_t from) {
     for (;;) {
         const struct broker_ordinal_block *block = block_at(set, from / BLOCK_ORDINALS);
-        uint64_t found = block ? next_in(block, from, true) : from;
+        uint64_t found = block ? next_in_block(block, from, true) : from;
         if (found) return found;
         from = (from / BLOCK_ORDINALS + 1) * BLOCK_ORDINALS;
     }

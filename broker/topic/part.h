@@ -101,7 +101,7 @@ void broker_append_replace(struct broker_append *append, struct rt_slice entry);
 enum broker_dispatch_decision {
     BROKER_DISPATCH_SEND,   // the next feature is asked; sent if all features agree
     BROKER_DISPATCH_SKIP,   // acknowledged without being sent
-    BROKER_DISPATCH_DEFER,  // dispatch goes on; broker_subscription_due brings the entry back
+    BROKER_DISPATCH_DEFER,  // dispatch goes on; broker_subscription_mark_due brings the entry back
     BROKER_DISPATCH_WAIT    // dispatch stops at this entry until broker_topic_wake
 };
 

@@ -25,7 +25,8 @@ static bool is_tracked(const struct broker_subscription *subscription) {
     return subscription->place && subscription->cursor && !subscription->is_system;
 }
 
-static struct proto_ml_position behind_mark(const struct broker_subscription *subscription) {
+static struct proto_ml_position position_after_mark(
+    const struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
     return broker_position_next(broker_position_of(spans_of(subscription), done));
 }
@@ -117,14 +118,14 @@ void broker_subscription_begin_at(struct broker_subscription *subscription,
 void broker_place_follow_mark(struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
     if (subscription->place && done > broker_ledger_list_first(spans_of(subscription)))
-        start_set(subscription, behind_mark(subscription));
+        start_set(subscription, position_after_mark(subscription));
 }
 
 void broker_place_reset(struct broker_subscription *subscription) {
     broker_place_follow_mark(subscription);
     if (subscription->place && spans_of(subscription)->count &&
-        broker_position_compare(subscription->place->start, behind_mark(subscription)) > 0)
-        start_set(subscription, behind_mark(subscription));
+        broker_position_compare(subscription->place->start, position_after_mark(subscription)) > 0)
+        start_set(subscription, position_after_mark(subscription));
 }
 
 // Whether this is a durable subscription without consumers. Excludes the cursors of replicators,
@@ -145,8 +146,8 @@ bool broker_place_skip(struct broker_subscription *subscription, bool is_all) {
         return broker_position_compare(open, place->start) < 0;
     }
     bool has_ledgers = spans_of(subscription)->count > 0;
-    broker_subscription_begin_at(subscription,
-                                 has_ledgers ? behind_mark(subscription) : BROKER_POSITION_LATEST);
+    broker_subscription_begin_at(subscription, has_ledgers ? position_after_mark(subscription)
+                                                           : BROKER_POSITION_LATEST);
     return true;
 }
 
@@ -164,7 +165,7 @@ static void mark_follow_within_log(struct broker_subscription *subscription) {
     if (!is_tracked(subscription)) return broker_place_follow_mark(subscription);
     if (!broker_place_is_before_log(subscription) &&
         broker_subscription_acks(subscription)->done > broker_ledger_list_first(spans))
-        start_raise(subscription, behind_mark(subscription));
+        start_raise(subscription, position_after_mark(subscription));
 }
 
 void broker_place_rewind(struct broker_subscription *subscription) {
@@ -175,8 +176,8 @@ void broker_place_rewind(struct broker_subscription *subscription) {
 
 // DISPATCHED ENTRIES
 
-static bool is_settled(const struct broker_subscription *subscription,
-                       const struct broker_place_entry *entry) {
+static bool is_entry_done(const struct broker_subscription *subscription,
+                          const struct broker_place_entry *entry) {
     if (entry->is_acked || broker_position_compare(entry->position, subscription->place->start) < 0)
         return true;
     uint64_t ordinal = broker_ordinal_of(spans_of(subscription), entry->position);
@@ -184,9 +185,10 @@ static bool is_settled(const struct broker_subscription *subscription,
 }
 
 // Acknowledges everything before the first dispatched entry that is not acknowledged.
-static void settle(const struct broker_subscription *subscription) {
+static void start_advance(const struct broker_subscription *subscription) {
     struct broker_place *place = subscription->place;
-    for (; place->count && is_settled(subscription, &place->entries[place->first]); place->count--)
+    for (; place->count && is_entry_done(subscription, &place->entries[place->first]);
+         place->count--)
         place->first++;
     if (place->has_untracked && broker_position_compare(place->start, place->passed) >= 0)
         place->has_untracked = false;
@@ -221,7 +223,7 @@ void broker_place_passed(const struct broker_subscription *subscription,
     if (!is_tracked(subscription) || broker_position_compare(last, subscription->place->passed) < 0)
         return;
     subscription->place->passed = broker_position_next(last);
-    settle(subscription);
+    start_advance(subscription);
 }
 
 void broker_place_dispatched(struct broker_subscription *subscription,
@@ -229,7 +231,7 @@ void broker_place_dispatched(struct broker_subscription *subscription,
     struct broker_place *place = subscription->place;
     if (!is_tracked(subscription)) return;
     if (place->start.ledger == INT64_MAX)  // it began at the end of a log without ledgers
-        start_set(subscription, behind_mark(subscription));
+        start_set(subscription, position_after_mark(subscription));
     if (is_owed && !place->has_untracked &&
         broker_position_compare(entry->position, place->passed) >= 0)
         entry_add(place, entry->position);
@@ -241,7 +243,7 @@ void broker_place_dispatched(struct broker_subscription *subscription,
 void broker_place_update(struct broker_subscription *subscription) {
     if (!subscription->place) return;
     mark_follow_within_log(subscription);
-    if (is_tracked(subscription)) settle(subscription);
+    if (is_tracked(subscription)) start_advance(subscription);
 }
 
 static int entry_compare(const void *position, const void *entry) {

@@ -77,7 +77,7 @@ void broker_topic_properties_changed(struct broker_topic *topic) {
 
 // THE RECORD OF THE PARTITIONED TOPIC
 
-static void partition_tell(struct broker_topic *topic, void *whole) {
+static void partition_notify(struct broker_topic *topic, void *whole) {
     if (topic->whole == whole) broker_topic_properties_changed(topic);
 }
 
@@ -97,7 +97,7 @@ static void whole_apply(struct broker_whole *whole, struct rt_bytes data) {
     json_decref(old);
     json_decref(record);
     if (has_changed)
-        broker_topics_visit_partitions(whole->topics, rt_buf_bytes(&whole->name), partition_tell,
+        broker_topics_visit_partitions(whole->topics, rt_buf_bytes(&whole->name), partition_notify,
                                        whole);
 }
 
@@ -193,7 +193,7 @@ struct meta_client_watch *broker_whole_join(struct broker_topic *topic) {
     return &whole->watch;
 }
 
-void broker_whole_take(struct broker_topic *topic, struct rt_bytes record) {
+void broker_whole_apply(struct broker_topic *topic, struct rt_bytes record) {
     whole_apply(topic->whole, record);
 }
 

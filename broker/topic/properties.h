@@ -40,7 +40,7 @@ uint32_t broker_topic_partition_count(const struct broker_topic *topic);
 // INTERNAL
 // Returns the watch for the read of the partitioned topic's record that loads a partition.
 struct meta_client_watch *broker_whole_join(struct broker_topic *topic);
-void broker_whole_take(struct broker_topic *topic, struct rt_bytes record);  // result of that read
+void broker_whole_apply(struct broker_topic *topic, struct rt_bytes record);  // result of that read
 void broker_whole_leave(struct broker_topic *topic);  // does nothing if it has not joined
 
 #endif

@@ -397,7 +397,7 @@ void broker_producer_publish(struct broker_producer *producer, struct broker_pub
     throttle(publish);
     if (!topic->name.is_persistent) {
         broker_stats_published(topic, producer, &publish->stored);
-        broker_topic_pass(topic, facts, entry);
+        broker_topic_pass_through(topic, facts, entry);
         return over_later(publish, RT_OK);
     }
     if (facts->has_txn) enlist(topic);

@@ -19,7 +19,7 @@ static uint64_t oldest_end_ns(const struct broker_read_window *window) {
     return first_of(&window->reading)->since_ns + COUNTS_MS * RT_NS_PER_MS;
 }
 
-static bool has_room(struct broker_read_window *window) {
+static bool has_capacity(struct broker_read_window *window) {
     uint64_t now_ns = rt_loop_now(window->timer.loop);
     while (window->bytes >= WINDOW_BYTES && oldest_end_ns(window) <= now_ns)
         place_remove(first_of(&window->reading));
@@ -28,15 +28,15 @@ static bool has_room(struct broker_read_window *window) {
 
 static void timer_update(struct broker_read_window *window) {
     if (rt_list_is_empty(&window->waiting)) return rt_timer_cancel(&window->timer);
-    rt_timer_at(&window->timer, has_room(window) ? 0 : oldest_end_ns(window));
+    rt_timer_at(&window->timer, has_capacity(window) ? 0 : oldest_end_ns(window));
 }
 
 // Dispatches waiting subscriptions at once, so that if one does not read after all, the next gets
 // its capacity.
 static void waiting_dispatch(struct rt_timer *timer) {
     struct broker_read_window *window = rt_container_of(timer, struct broker_read_window, timer);
-    for (unsigned i = 0; i < WOKEN_MAX && !rt_list_is_empty(&window->waiting) && has_room(window);
-         i++) {
+    for (unsigned i = 0;
+         i < WOKEN_MAX && !rt_list_is_empty(&window->waiting) && has_capacity(window); i++) {
         struct broker_window_place *place = first_of(&window->waiting);
         place_remove(place);
         window->next = place;
@@ -68,7 +68,8 @@ bool broker_read_window_enter(struct broker_read_window *window, struct broker_w
     assert(bytes > 0);
     if (place->window == window && !place->bytes) return false;
     broker_read_window_leave(place);
-    bool may = (window->next == place || rt_list_is_empty(&window->waiting)) && has_room(window);
+    bool may =
+        (window->next == place || rt_list_is_empty(&window->waiting)) && has_capacity(window);
     place->window = window;
     place->since_ns = rt_loop_now(window->timer.loop);
     place->bytes = may ? bytes : 0;

@@ -12,15 +12,16 @@ static bool precedes(const void *left, const void *right, const void *) {
     return a->priority != b->priority ? a->priority < b->priority : a->turn < b->turn;
 }
 
-static void place_note(const void *item, size_t at, const void *) {
+static void heap_index_record(const void *item, size_t at, const void *) {
     consumer_of(item)->ready_place = (uint32_t)at + 1;
 }
 
-static const struct rt_pqueue_order order = {
-    .item_size = sizeof(struct broker_consumer *), .precedes = precedes, .placed = place_note};
+static const struct rt_pqueue_order order = {.item_size = sizeof(struct broker_consumer *),
+                                             .precedes = precedes,
+                                             .placed = heap_index_record};
 
-static void heap_settle(struct broker_ready_consumers *ready_consumers, size_t at,
-                        struct broker_consumer *consumer) {
+static void heap_sift(struct broker_ready_consumers *ready_consumers, size_t at,
+                      struct broker_consumer *consumer) {
     rt_pqueue_settle(order, (void *)ready_consumers->heap, ready_consumers->count, at,
                      (const void *)&consumer);
 }
@@ -37,25 +38,25 @@ void broker_ready_consumers_offer(struct broker_consumer *consumer) {
             (void *)ready_consumers->heap,
             ready_consumers->capacity * sizeof(struct broker_consumer *));
     }
-    heap_settle(ready_consumers, ready_consumers->count++, consumer);
+    heap_sift(ready_consumers, ready_consumers->count++, consumer);
 }
 
 void broker_ready_consumers_remove(struct broker_consumer *consumer) {
     struct broker_ready_consumers *ready_consumers = &consumer->subscription->ready_consumers;
     if (!consumer->ready_place) return;
     struct broker_consumer *last = ready_consumers->heap[--ready_consumers->count];
-    heap_settle(ready_consumers, consumer->ready_place - 1, last);
+    heap_sift(ready_consumers, consumer->ready_place - 1, last);
     consumer->ready_place = 0;
 }
 
 void broker_ready_consumers_put_last(struct broker_consumer *consumer) {
     struct broker_ready_consumers *ready_consumers = &consumer->subscription->ready_consumers;
     consumer->turn = ++ready_consumers->turns;
-    if (consumer->ready_place) heap_settle(ready_consumers, consumer->ready_place - 1, consumer);
+    if (consumer->ready_place) heap_sift(ready_consumers, consumer->ready_place - 1, consumer);
 }
 
 void broker_ready_consumers_put_first(struct broker_consumer *consumer) {
     struct broker_ready_consumers *ready_consumers = &consumer->subscription->ready_consumers;
     consumer->turn = 0;
-    if (consumer->ready_place) heap_settle(ready_consumers, consumer->ready_place - 1, consumer);
+    if (consumer->ready_place) heap_sift(ready_consumers, consumer->ready_place - 1, consumer);
 }

@@ -226,7 +226,7 @@ uint64_t broker_stats_topic_backlog_bytes(const struct broker_topic *topic) {
     const struct broker_subscription *subscription = topic->subscriptions;
     uint64_t most = 0;
     for (; subscription; subscription = subscription->hh.next) {
-        if (broker_subscription_only_shows(subscription)) continue;
+        if (broker_subscription_is_display_only(subscription)) continue;
         uint64_t bytes = subscription->cursor ? broker_stats_backlog_bytes(subscription) : 0;
         if (bytes > most) most = bytes;
     }

@@ -48,8 +48,8 @@ static struct broker_wait *next_wait(struct broker_cursor_change *change) {
 // NAMES
 
 // Returns the feature that the cursor belongs to, or NULL.
-static const struct broker_part_kind *part_of_cursor(const struct broker_topics *topics,
-                                                     struct rt_bytes name) {
+static const struct broker_part_kind *feature_of_cursor(const struct broker_topics *topics,
+                                                        struct rt_bytes name) {
     const struct broker_part_kind *const *parts = topics->parts;
     while (*parts && !((*parts)->cursor && rt_bytes_equal(name, rt_bytes_of((*parts)->cursor))))
         parts++;
@@ -58,7 +58,7 @@ static const struct broker_part_kind *part_of_cursor(const struct broker_topics 
 
 bool broker_subscription_is_reserved(const struct broker_topics *topics, struct rt_bytes name) {
     return rt_bytes_starts_with(name, RT_BYTES_LITERAL("pulsar.repl")) ||
-           part_of_cursor(topics, name);
+           feature_of_cursor(topics, name);
 }
 
 static struct broker_subscription **table_of(struct broker_topic *topic, struct rt_bytes name) {
@@ -74,14 +74,14 @@ static void table_add(struct broker_topic *topic, struct broker_subscription *ma
 
 // OPENING
 
-size_t broker_topic_subscribing(const struct broker_topic *topic) {
+size_t broker_topic_subscribing_count(const struct broker_topic *topic) {
     const struct broker_cursor_change *change = topic->changes;
     size_t count = 0;
     for (; change; change = change->hh.next) count += change->is_opening;
     return count;
 }
 
-static void parts_tell_opened(struct broker_subscription *made) {
+static void features_notify_opened(struct broker_subscription *made) {
     const struct broker_part_kind *const *kind = made->topic->topics->parts;
     for (; *kind; kind++) {
         if ((*kind)->on_subscription_open) (*kind)->on_subscription_open(made);
@@ -99,7 +99,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
         broker_dispatch_init(made);
         table_add(topic, made);
         broker_subscription_trimmed(made);  // entries may have been trimmed during the opening
-        parts_tell_opened(made);
+        features_notify_opened(made);
     }
     // A waiting request may close the topic, which then ends this subscription too.
     bool is_late = topic->state == BROKER_TOPIC_CLOSING;
@@ -271,7 +271,7 @@ void broker_subscription_end(struct broker_subscription *subscription, bool dele
         on_idle(subscription);
 }
 
-static void ending_run(struct rt_task *task) {
+static void on_ending_due(struct rt_task *task) {
     struct broker_ending *ending = rt_container_of(task, struct broker_ending, task);
     ending->done(ending, ending->err);
 }
@@ -283,7 +283,7 @@ void broker_topic_unsubscribe(struct broker_subscription *subscription,
     broker_subscription_end(subscription, true, ending);
     if (is_durable || !ending) return;
     ending->err = RT_OK;
-    rt_task_init(&ending->task, ending_run, "broker.unsubscribed");
+    rt_task_init(&ending->task, on_ending_due, "broker.unsubscribed");
     rt_defer(loop, &ending->task);
 }
 
@@ -297,7 +297,7 @@ struct loading {
     struct broker_topic *topic;
 };
 
-static void cursors_go_on(struct broker_topic *topic);
+static void cursors_open_next(struct broker_topic *topic);
 
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct loading *loading = rt_container_of(wait, struct loading, wait);
@@ -308,16 +308,16 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     rt_free(loading);
     topic->loading->cursors_opening--;
     if (err) broker_topic_fail(topic, err, "a cursor could not be opened");
-    cursors_go_on(topic);
+    cursors_open_next(topic);
 }
 
-static void cursors_go_on(struct broker_topic *topic) {
+static void cursors_open_next(struct broker_topic *topic) {
     struct broker_topic_loading *self = topic->loading;
     while ((!topic->err || self->is_forced) && self->cursors_opening < CURSORS_AT_ONCE &&
            self->cursors_begun < self->record.name_count) {
         struct rt_buf name = {0};
         rt_err err = broker_name_decode(self->record.names[self->cursors_begun++], &name);
-        if (!err && !part_of_cursor(topic->topics, rt_buf_bytes(&name))) {
+        if (!err && !feature_of_cursor(topic->topics, rt_buf_bytes(&name))) {
             struct loading *loading = RT_NEW(struct loading);
             loading->topic = topic;
             loading->wait.done = on_loaded;
@@ -330,7 +330,7 @@ static void cursors_go_on(struct broker_topic *topic) {
 
 void broker_topic_cursors_load(struct broker_topic *topic) {
     const struct meta_record_op *listed = &topic->loading->record;
-    cursors_go_on(topic);
+    cursors_open_next(topic);
     for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
         bool has_cursor = false;
         for (size_t i = 0; i < listed->name_count && (*kind)->cursor; i++)

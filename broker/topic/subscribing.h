@@ -20,7 +20,7 @@ struct broker_cursor_change;
 bool broker_subscription_is_reserved(const struct broker_topics *topics, struct rt_bytes name);
 
 // Number of cursors being opened.
-size_t broker_topic_subscribing(const struct broker_topic *topic);
+size_t broker_topic_subscribing_count(const struct broker_topic *topic);
 
 // Keeps the cursor of a subscription that is about to be closed or deleted until
 // broker_cursor_drop. A feature holds it while it deletes the subscription's data: after a crash,

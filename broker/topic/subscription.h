@@ -322,7 +322,7 @@ void broker_subscription_release(struct broker_subscription *subscription, uint6
 // Acknowledges entries that were trimmed.
 void broker_subscription_trimmed(struct broker_subscription *subscription);
 // A delayed entry is due. Delivers it if the subscription has skipped it.
-void broker_subscription_due(struct broker_subscription *subscription, uint64_t ordinal);
+void broker_subscription_mark_due(struct broker_subscription *subscription, uint64_t ordinal);
 // Runs the dispatch at the end of this turn.
 void broker_subscription_wake(struct broker_subscription *subscription);
 // With readCompacted: sets the position at which the subscription begins if it has acknowledged no

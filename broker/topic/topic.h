@@ -256,8 +256,8 @@ void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_clos
 void broker_topics_refuse_waiting(struct broker_topics *topics,
                                   const struct broker_bundle_closing *evicting);
 // Logs which topics of the bundle are still open.
-void broker_topics_name_open(const struct broker_topics *topics,
-                             const struct broker_bundle_closing *evicting);
+void broker_topics_log_unclosed(const struct broker_topics *topics,
+                                const struct broker_bundle_closing *evicting);
 struct broker_topic *broker_topic_find(struct broker_topics *topics, struct rt_bytes full);
 // Calls `visit` for the topic with the full name `whole` and for each of its partitions, as far as
 // they are in the table. `visit` may free the visited topic, but no other.
@@ -305,7 +305,7 @@ static inline size_t broker_topic_resident_size(const struct broker_topic *topic
 void broker_topic_configure(struct broker_topic *topic, const struct broker_settings *settings);
 // Reads the policies of a topic again after they have changed, for each of its partitions that is
 // loaded.
-void broker_topics_overridden(struct broker_topics *topics, const struct broker_name *name);
+void broker_topics_reload_overrides(struct broker_topics *topics, const struct broker_name *name);
 // Takes a reference: the topic is not freed, and does not finish loading, until broker_topic_drop.
 // It may begin to close meanwhile.
 void broker_topic_hold(struct broker_topic *topic);
@@ -360,16 +360,16 @@ void broker_topic_policies_drop(struct broker_topic *topic);
 // Applies the topic's own policies, as last read, to `settings`.
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings);
 // Delivers an entry of a non-persistent topic to consumers that have permits now.
-void broker_topic_pass(struct broker_topic *topic, const struct broker_entry_facts *facts,
-                       struct rt_slice payload);
+void broker_topic_pass_through(struct broker_topic *topic, const struct broker_entry_facts *facts,
+                               struct rt_slice payload);
 void broker_dispatch_init(struct broker_subscription *subscription);
 // Continues to close the topic, and frees it at the end, if it is being closed and no operation is
 // under way.
-void broker_topic_maybe_closed(struct broker_topic *topic);
+void broker_topic_free_if_idle(struct broker_topic *topic);
 // Advances iterators past a topic that is about to be freed.
 void broker_walks_forget(struct broker_topic *topic);
 // Continues to load or to close a topic, because its last hold was dropped.
 void broker_topic_released(struct broker_topic *topic);
-void broker_topics_maybe_closed(struct broker_topics *topics);
+void broker_topics_close_if_idle(struct broker_topics *topics);
 
 #endif

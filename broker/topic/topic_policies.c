@@ -110,7 +110,7 @@ static json_t *overrides_of(const struct broker_topic *topic) {
     return record;
 }
 
-static void rate_take(struct broker_subscription *subscription, const json_t *record) {
+static void rate_override_apply(struct broker_subscription *subscription, const json_t *record) {
     struct broker_rate_limit limit;
     rt_free(subscription->rate);
     subscription->rate = NULL;
@@ -121,14 +121,15 @@ static void rate_take(struct broker_subscription *subscription, const json_t *re
 
 void broker_subscription_configure(struct broker_subscription *subscription) {
     json_t *record = overrides_of(subscription->topic);
-    rate_take(subscription, record);
+    rate_override_apply(subscription, record);
     json_decref(record);
 }
 
 void broker_subscriptions_configure(struct broker_topic *topic) {
     json_t *record = overrides_of(topic);
     struct broker_subscription *subscription = topic->subscriptions;
-    for (; subscription; subscription = subscription->hh.next) rate_take(subscription, record);
+    for (; subscription; subscription = subscription->hh.next)
+        rate_override_apply(subscription, record);
     json_decref(record);
 }
 
@@ -140,8 +141,8 @@ void broker_topic_policies_drop(struct broker_topic *topic) {
     topic->overrides = NULL;
 }
 
-static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                     rt_err err) {
+static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                         rt_err err) {
     struct reading *reading = rt_container_of(wait, struct reading, space);
     struct broker_topic *topic = reading->topic;
     if (!err && topic->state == BROKER_TOPIC_READY) {
@@ -195,7 +196,7 @@ static void read_done(struct reading *reading) {
     void (*done)(struct broker_topic * topic, rt_err err) = reading->done;
     overrides_set(topic, &reading->record);
     if (!done) {
-        reading->space.done = on_space;
+        reading->space.done = on_namespace;
         broker_namespace_get(&topic->topics->spaces, topic->name.tenant, topic->name.space,
                              &reading->space);
         return;
@@ -207,7 +208,7 @@ static void read_done(struct reading *reading) {
 // Releases a loaded topic while it waits for __change_events, which may be in the same bundle and
 // is opened elsewhere only after all topics of the bundle were closed here. The table of topics
 // stays in memory: the last request is answered before broker/node closes the loops.
-static void topic_leave(struct reading *reading) {
+static void topic_detach(struct reading *reading) {
     struct broker_topic *topic = reading->topic;
     reading->topics = topic->topics;
     reading->full = rt_strdup(topic->full);
@@ -216,7 +217,7 @@ static void topic_leave(struct reading *reading) {
 
 // Holds the topic again. Returns false if it was closed meanwhile; loading it again reads its
 // policies.
-static bool topic_return(struct reading *reading) {
+static bool topic_reattach(struct reading *reading) {
     struct broker_topic *topic = broker_topic_find(reading->topics, rt_bytes_of(reading->full));
     bool is_ready = topic && topic->state == BROKER_TOPIC_READY;
     if (is_ready) broker_topic_hold(topic);
@@ -228,7 +229,7 @@ static bool topic_return(struct reading *reading) {
 static void on_events(struct topic_policies_ask *ask, rt_err err) {
     struct reading *reading = rt_container_of(ask, struct reading, ask);
     json_t *local = NULL, *global = NULL;
-    if (!reading->done && !topic_return(reading)) {
+    if (!reading->done && !topic_reattach(reading)) {
         rt_buf_fini(&ask->record);
         rt_buf_fini(&reading->record);
         return rt_free(reading);
@@ -270,7 +271,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
                                                                              : TOPIC_POLICIES_BOTH,
                                                .is_exact = was_moved};
     topic_policies_get(events, topic->loop, &topic->name, &reading->ask);
-    if (!reading->done) topic_leave(reading);
+    if (!reading->done) topic_detach(reading);
 }
 
 void broker_topic_policies_read(struct broker_topic *topic,
@@ -296,7 +297,7 @@ static void policies_renew(struct broker_topic *topic, void *context) {
 }
 
 // A persistent and a non-persistent topic of the same name share the path of their policies.
-void broker_topics_overridden(struct broker_topics *topics, const struct broker_name *name) {
+void broker_topics_reload_overrides(struct broker_topics *topics, const struct broker_name *name) {
     static const char *const domains[] = {"persistent", "non-persistent"};
     struct rt_buf whole = {0};
     for (size_t i = 0; i < sizeof(domains) / sizeof(domains[0]); i++) {

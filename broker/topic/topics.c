@@ -73,5 +73,5 @@ void broker_topics_close(struct broker_topics *topics, struct rt_task *closed) {
     broker_bundle_loads_close(topics);
     broker_departures_close(topics);
     HASH_ITER (hh, topics->items, topic, next) broker_topic_close(topic);
-    broker_topics_maybe_closed(topics);
+    broker_topics_close_if_idle(topics);
 }

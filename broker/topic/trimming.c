@@ -31,7 +31,7 @@ static void trimming_end(struct trimming *trimming, rt_err err) {
         rt_log_warn("broker", "trimming failed topic=%s err=%s", topic->full, rt_err_name(err));
     else if (topic->state == BROKER_TOPIC_READY)
         broker_topic_trimmed(topic);
-    broker_topic_maybe_closed(topic);
+    broker_topic_free_if_idle(topic);
 }
 
 static void on_thinned(struct managed_op *op, rt_err err) {
@@ -64,7 +64,7 @@ static uint64_t slowest_of(const struct broker_subscription *subscription, bool 
     for (; subscription; subscription = subscription->hh.next) {
         if (!subscription->cursor || (subscription->is_system && !is_system)) continue;
         uint64_t own = broker_subscription_acks(subscription)->done;
-        if (own < done && !broker_subscription_only_shows(subscription)) done = own;
+        if (own < done && !broker_subscription_is_display_only(subscription)) done = own;
     }
     return done;
 }
@@ -72,7 +72,7 @@ static uint64_t slowest_of(const struct broker_subscription *subscription, bool 
 static bool is_acknowledged(const struct broker_topic *topic,
                             const struct broker_ledger_span *span) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor && !broker_subscription_only_shows(at) &&
+        if (at->cursor && !broker_subscription_is_display_only(at) &&
             broker_acks_next_open(broker_subscription_acks(at), span->before + 1) <=
                 span->before + span->entries)
             return false;
@@ -202,7 +202,8 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
     uint64_t done = broker_topic_slowest_durable(topic);
     for (; subscription; subscription = subscription->hh.next) {
         uint64_t own = broker_subscription_acks(subscription)->done;
-        if (!subscription->is_system && own < done && !broker_subscription_only_shows(subscription))
+        if (!subscription->is_system && own < done &&
+            !broker_subscription_is_display_only(subscription))
             done = own;
     }
     return done;
@@ -263,7 +264,8 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
                                 uint64_t ordinal) {
     uint64_t done = broker_subscription_acks(subscription)->done;
     const struct rt_bytes name = rt_bytes_of(subscription->name);
-    if (done < from || broker_subscription_only_shows(subscription) || broker_label_is_hold(name))
+    if (done < from || broker_subscription_is_display_only(subscription) ||
+        broker_label_is_hold(name))
         return;
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_EXPIRED, done + 1, ordinal,
                     .subscription = subscription);
@@ -307,7 +309,7 @@ uint64_t broker_topic_slowest_with_ttl(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!at->cursor || at->is_system || ignores_ttl(at)) continue;
         uint64_t own = broker_subscription_acks(at)->done;
-        if (own < done && !broker_subscription_only_shows(at)) done = own;
+        if (own < done && !broker_subscription_is_display_only(at)) done = own;
     }
     return slowest_of(topic->cursors, true, done);
 }

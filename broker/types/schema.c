@@ -76,7 +76,7 @@ enum proto_pulsar_schema_type broker_schema_type_of(struct rt_bytes name) {
 
 // KEY_VALUE
 
-static struct rt_bytes half_read(struct rt_reader *r) {
+static struct rt_bytes key_or_value_read(struct rt_reader *r) {
     int32_t size = (int32_t)rt_read_be32(r);
     return size > 0 ? rt_read_bytes(r, (size_t)size) : RT_BYTES("", 0);
 }
@@ -88,8 +88,8 @@ rt_err broker_schema_split(const struct broker_schema *schema, struct broker_sch
     // A key or value without a type property is plain bytes, which have no schema.
     pair->key.type = broker_schema_type_of(broker_schema_property(schema, "key.schema.type"));
     pair->value.type = broker_schema_type_of(broker_schema_property(schema, "value.schema.type"));
-    pair->key.definition = half_read(&r);
-    pair->value.definition = half_read(&r);
+    pair->key.definition = key_or_value_read(&r);
+    pair->value.definition = key_or_value_read(&r);
     if (!rt_reader_failed(&r)) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "Invalid schema definition data for KEY_VALUE schema");
 }

@@ -57,7 +57,7 @@ static const char *group_with_command(const char *name) {
     return found;
 }
 
-static rt_err group_is_unknown(const char *word, struct rt_why *why) {
+static rt_err unknown_group_error(const char *word, struct rt_why *why) {
     const char *nearest = nearest_name(NULL, word), *home = group_with_command(word);
     if (nearest)
         return rt_why_set(why, RT_ENOTFOUND, "there is no command '%s'; did you mean '%s'?", word,
@@ -71,7 +71,7 @@ static rt_err group_is_unknown(const char *word, struct rt_why *why) {
 
 rt_err admin_command_check(const char *group, const char *name, struct rt_why *why) {
     struct admin_forms forms;
-    if (!admin_group_exists(group)) return group_is_unknown(group, why);
+    if (!admin_group_exists(group)) return unknown_group_error(group, why);
     if (!name) return RT_OK;
     admin_forms_find(group, name, &forms);
     if (forms.count) return RT_OK;
@@ -123,8 +123,8 @@ static const char *nearest_access_flag(const char *word) {
     return rt_nearest_name(word, names, sizeof(names) / sizeof(names[0]));
 }
 
-static rt_err flag_is_unknown(const struct admin_forms *forms, const char *argument,
-                              struct rt_why *why) {
+static rt_err unknown_flag_error(const struct admin_forms *forms, const char *argument,
+                                 struct rt_why *why) {
     char known[ADMIN_FORMS_MAX * ADMIN_WORDS_MAX][FLAG_SIZE], word[FLAG_SIZE];
     const char *names[ADMIN_FORMS_MAX * ADMIN_WORDS_MAX];
     struct admin_parameter parameter;
@@ -156,7 +156,7 @@ static rt_err flags_collect(const struct admin_forms *forms, const char *const *
     flags->count = 0;
     for (int i = 0; i < count;) {
         int width = arguments[i][0] == '-' ? admin_forms_flag_width(forms, arguments[i]) : 1;
-        if (!width) return flag_is_unknown(forms, arguments[i], why);
+        if (!width) return unknown_flag_error(forms, arguments[i], why);
         if (arguments[i][0] == '-') flags->items[flags->count++] = arguments[i];
         i += width;
     }
@@ -189,8 +189,8 @@ static unsigned count_missing_flags(const struct admin_verb *verb, const struct 
 }
 
 // Called when no form has all the given flags. Names two that no form has together.
-static rt_err flags_conflict(const struct admin_forms *forms, const struct given_flags *flags,
-                             struct rt_why *why) {
+static rt_err flags_conflict_error(const struct admin_forms *forms, const struct given_flags *flags,
+                                   struct rt_why *why) {
     struct admin_parameter parameter;
     for (size_t one = 0; one < flags->count; one++) {
         for (size_t other = one + 1; other < flags->count; other++) {
@@ -224,7 +224,7 @@ static rt_err fault_explain(const struct admin_forms *forms, const char *const *
         fewest = missing;
         best = forms->items[i];
     }
-    if (!best) return flags_conflict(forms, &flags, why);
+    if (!best) return flags_conflict_error(forms, &flags, why);
     if (alternative.size && !rt_bytes_equal(alternative, first))
         return rt_why_set(why, RT_EINVAL, "--%.*s or --%.*s is missing", (int)alternative.size,
                           (const char *)alternative.data, (int)first.size,

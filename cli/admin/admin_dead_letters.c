@@ -70,7 +70,8 @@ static void flag_append(struct admin_words *words, const char *name, struct rt_b
 // Returns the response, or NULL after printing an error. The dead-letter topic is created with the
 // first dead letter, so if it or its subscription is missing, the result is that for no dead
 // letters.
-static json_t *answer_ask(struct admin_session *session, const char *method, struct rt_buf *path) {
+static json_t *json_request_send(struct admin_session *session, const char *method,
+                                 struct rt_buf *path) {
     struct rt_why why = {{0}};
     json_t *answer = NULL;
     rt_buf_append(path, RT_BYTES("", 1));
@@ -128,7 +129,7 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
     bool is_missing = false;
     if (path_find(session, words, "deadLetters", &path, &is_missing)) {
         flag_append(words, "count", &path);
-        answer = answer_ask(session, "GET", &path);
+        answer = json_request_send(session, "GET", &path);
     }
     int status = answer ? CLI_OK : CLI_FAILED;
     if (answer && is_missing && !json_array_size(json_object_get(answer, "letters")))
@@ -146,10 +147,10 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
 
 // Repeats the request until it is complete, since each works for a limited time. Returns false
 // after printing an error.
-static bool all_send(struct admin_session *session, struct rt_buf *path, json_int_t *sent) {
+static bool all_send_back(struct admin_session *session, struct rt_buf *path, json_int_t *sent) {
     size_t size = path->size;
     for (bool is_complete = false; !is_complete;) {
-        json_t *answer = answer_ask(session, "POST", path);
+        json_t *answer = json_request_send(session, "POST", path);
         if (!answer) return false;
         *sent += json_integer_value(json_object_get(answer, "sent"));
         is_complete = !json_is_false(json_object_get(answer, "complete"));
@@ -167,7 +168,7 @@ int admin_dead_letters_send_back(struct admin_session *session, struct admin_wor
     bool is_missing = false;
     bool is_done = path_find(session, words, "sendBack", &path, &is_missing);
     flag_append(words, "id", &path);
-    is_done = is_done && all_send(session, &path, &sent);
+    is_done = is_done && all_send_back(session, &path, &sent);
     rt_buf_fini(&path);
     if (!is_done) return CLI_FAILED;
     if (!sent && is_missing) return missing_subscription_report(session);

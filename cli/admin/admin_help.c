@@ -44,7 +44,7 @@ static size_t column_of(const struct rt_buf *out) {
 }
 
 // Appends an unbreakable piece of text, after a space or on a new line that starts at `indent`.
-static void piece_print(struct rt_bytes piece, size_t indent, struct rt_buf *out) {
+static void wrapped_print(struct rt_bytes piece, size_t indent, struct rt_buf *out) {
     size_t column = column_of(out);
     if (column > indent && column + 1 + piece.size > WIDTH) {
         rt_buf_print(out, "\n");
@@ -60,7 +60,7 @@ static void paragraph_print(struct rt_bytes text, size_t indent, struct rt_buf *
     while (text.size) {
         const uint8_t *space = memchr(text.data, ' ', text.size);
         size_t size = space ? (size_t)(space - text.data) : text.size;
-        piece_print(RT_BYTES(text.data, size), indent, out);
+        wrapped_print(RT_BYTES(text.data, size), indent, out);
         text = rt_bytes_skip(text, size + (space != NULL));
     }
     rt_buf_print(out, "\n");
@@ -146,9 +146,9 @@ static void usage_print(const struct admin_verb *verb, const char *lead, struct 
             rt_buf_print(&piece, parameter.is_bare ? "%s" : "%s ", text->name);
         if (!parameter.is_bare) rt_buf_print(&piece, "%s", text->placeholder);
         if (!parameter.is_needed) rt_buf_print(&piece, "]");
-        piece_print(rt_buf_bytes(&piece), INDENT, out);
+        wrapped_print(rt_buf_bytes(&piece), INDENT, out);
     }
-    if (!shows_optional) piece_print(RT_BYTES_LITERAL("[FLAGS]"), INDENT, out);
+    if (!shows_optional) wrapped_print(RT_BYTES_LITERAL("[FLAGS]"), INDENT, out);
     rt_buf_print(out, "\n");
     paragraph_print(rt_bytes_of(verb->help), strlen("usage: "), out);
     rt_buf_fini(&piece);

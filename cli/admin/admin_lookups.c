@@ -52,7 +52,7 @@ struct place {
     char *topic, *broker;
 };
 
-static int by_broker(const void *a, const void *b) {
+static int broker_compare(const void *a, const void *b) {
     const struct place *left = a, *right = b;
     int order = strcmp(left->broker, right->broker);
     return order ? order : strcmp(left->topic, right->topic);
@@ -77,7 +77,7 @@ static bool place_find(struct admin_session *session, const char *path, int64_t 
 
 static void places_print(struct place *places, size_t count, bool by_brokers) {
     json_t *map = json_object();
-    if (by_brokers) qsort(places, count, sizeof(places[0]), by_broker);
+    if (by_brokers) qsort(places, count, sizeof(places[0]), broker_compare);
     for (size_t i = 0; i < count; i++) {
         const char *key = by_brokers ? places[i].broker : places[i].topic;
         json_t *list = json_object_get(map, key);

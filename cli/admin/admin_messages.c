@@ -132,7 +132,8 @@ static int64_t entry_print(struct admin_session *session, uint64_t shown, uint64
     return 1;
 }
 
-static int one_show(struct admin_session *session, struct admin_words *words, const char *form) {
+static int one_message_show(struct admin_session *session, struct admin_words *words,
+                            const char *form) {
     struct rt_buf path = {0};
     int status = CLI_USAGE;
     if (admin_text_fill(session, form, words, &path)) {
@@ -149,13 +150,15 @@ static int one_show(struct admin_session *session, struct admin_words *words, co
 }
 
 int admin_examine_message(struct admin_session *session, struct admin_words *words) {
-    return one_show(session, words,
-                    "{topic}/examinemessage?initialPosition={initialPosition}&messagePosition="
-                    "{messagePosition|number}");
+    return one_message_show(
+        session, words,
+        "{topic}/examinemessage?initialPosition={initialPosition}&messagePosition="
+        "{messagePosition|number}");
 }
 
 int admin_message_by_id(struct admin_session *session, struct admin_words *words) {
-    return one_show(session, words, "{topic}/ledger/{ledgerId|number}/entry/{entryId|number}");
+    return one_message_show(session, words,
+                            "{topic}/ledger/{ledgerId|number}/entry/{entryId|number}");
 }
 
 int admin_peek_messages(struct admin_session *session, struct admin_words *words) {

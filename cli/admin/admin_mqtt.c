@@ -108,8 +108,8 @@ static int pages_print(struct admin_session *session, const char *path,
     return CLI_OK;
 }
 
-static int listing_run(struct admin_session *session, struct admin_words *words,
-                       struct listing listing) {
+static int listing_print(struct admin_session *session, struct admin_words *words,
+                         struct listing listing) {
     struct rt_buf path = {0}, limit = {0};
     int status = CLI_USAGE;
     if (admin_text_fill(session, "{limit|number}", words, &limit) &&
@@ -132,8 +132,8 @@ int admin_mqtt_sessions(struct admin_session *session, struct admin_words *words
                                             {"ADDRESS", "address", 21, false},
                                             {"ROLE", "role", 0, false},
                                             {0}};
-    return listing_run(session, words,
-                       (struct listing){"sessions", "No session was found.", .columns = columns});
+    return listing_print(session, words,
+                         (struct listing){"sessions", "No session was found.", .columns = columns});
 }
 
 int admin_mqtt_retained(struct admin_session *session, struct admin_words *words) {
@@ -142,7 +142,7 @@ int admin_mqtt_retained(struct admin_session *session, struct admin_words *words
                                             {"BYTES", "storedBytes", 8, false},
                                             {"TOPIC", "topic", 0, false},
                                             {0}};
-    return listing_run(
+    return listing_print(
         session, words,
         (struct listing){"retained", "No retained message was found.", .columns = columns});
 }

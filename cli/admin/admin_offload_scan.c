@@ -42,8 +42,8 @@ static void object_show(const json_t *object, bool shows_all, struct totals *tot
 }
 
 // Returns the JSON of the next page, or NULL after printing an error.
-static json_t *page_ask(struct admin_session *session, const char *method, const char *path,
-                        const char *after) {
+static json_t *page_fetch(struct admin_session *session, const char *method, const char *path,
+                          const char *after) {
     struct rt_buf text = {0};
     struct rt_why why = {{0}};
     json_t *page = NULL;
@@ -70,14 +70,14 @@ int admin_scan_offloaded(struct admin_session *session, struct admin_words *word
     const json_t *object;
     size_t i;
     if (!admin_text_fill(session, form, words, &path)) return CLI_USAGE;
-    json_t *page = page_ask(session, method, (const char *)path.data, NULL);
+    json_t *page = page_fetch(session, method, (const char *)path.data, NULL);
     while (page) {
         json_array_foreach(json_object_get(page, "objects"), i, object)
             object_show(object, admin_words_has(words, "all"), &totals);
         totals.unknown += (uint64_t)json_integer_value(json_object_get(page, "unknown"));
         const char *after = json_string_value(json_object_get(page, "next"));
         if (!after) break;
-        json_t *next = page_ask(session, method, (const char *)path.data, after);
+        json_t *next = page_fetch(session, method, (const char *)path.data, after);
         json_decref(page);
         page = next;
     }

@@ -10,7 +10,7 @@
 
 // MAPS: one member a line, with Java's text of its value
 
-static void java_print(const json_t *value) {
+static void java_style_print(const json_t *value) {
     const json_t *item;
     size_t i = 0;
     if (json_is_string(value)) {
@@ -19,7 +19,7 @@ static void java_print(const json_t *value) {
         printf("[");
         json_array_foreach(value, i, item) {
             if (i) printf(", ");
-            java_print(item);
+            java_style_print(item);
         }
         printf("]");
     } else if (json_is_object(value)) {
@@ -29,7 +29,7 @@ static void java_print(const json_t *value) {
             if (i++) printf(" ");
             rt_terminal_print_inline(stdout, rt_bytes_of(key));
             printf("=");
-            java_print(item);
+            java_style_print(item);
         }
         printf("]");
     } else {
@@ -43,7 +43,7 @@ static void map_show(const json_t *value) {
     json_object_foreach((json_t *)value, key, item) {
         rt_terminal_print_inline(stdout, rt_bytes_of(key));
         printf("    ");
-        java_print(item);
+        java_style_print(item);
         printf("\n");
     }
 }
@@ -154,7 +154,7 @@ static void topic_print(const char *before, struct rt_bytes topic, const char *a
     rt_buf_fini(&full);
 }
 
-static void ends_print(const json_t *ids, struct rt_bytes topic) {
+static void terminations_print(const json_t *ids, struct rt_bytes topic) {
     const char *partition;
     const json_t *id;
     json_object_foreach((json_t *)ids, partition, id) {
@@ -206,7 +206,7 @@ static bool topic_show(const struct admin_session *session, const char *name,
     struct rt_bytes topic = admin_words_find(words, "topic")->value;
     if (!is_end) topic_print("Topic compaction requested for ", topic, "\n");
     if (is_end && !rt_json_parse(rt_bytes_of(session->body), &value, &why))
-        ends_print(value, topic);
+        terminations_print(value, topic);
     json_decref(value);
     *status = CLI_OK;
     return true;

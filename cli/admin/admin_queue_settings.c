@@ -89,8 +89,8 @@ static json_t *properties_get(const struct place *place, enum level level) {
 }
 
 // Sends a change request, and prints nothing unless it fails. `body` may be NULL.
-static bool change_ask(const struct place *place, const char *method, const char *suffix,
-                       const char *key, const json_t *body) {
+static bool change_send(const struct place *place, const char *method, const char *suffix,
+                        const char *key, const json_t *body) {
     struct admin_session *session = place->session;
     struct rt_buf path = {0}, text = {0};
     rt_buf_print(&path, "%s%s%s%c", (const char *)place->paths[place->own].data, suffix, key, 0);
@@ -113,7 +113,7 @@ static bool subscription_change(const struct place *place, json_t *changes) {
         else
             json_object_set(properties, key, value);
     }
-    bool is_done = change_ask(place, "PUT", "/properties", "", properties);
+    bool is_done = change_send(place, "PUT", "/properties", "", properties);
     json_decref(properties);
     return is_done;
 }
@@ -199,8 +199,9 @@ int admin_queue_set(struct admin_session *session, struct admin_words *words) {
     bool is_done = changes != NULL;
     json_object_foreach(changes, key, value) is_done = is_done && setting_find(session, key);
     if (is_done)
-        is_done = place.own == SUBSCRIPTION ? subscription_change(&place, changes)
-                                            : change_ask(&place, "PUT", "/properties", "", changes);
+        is_done = place.own == SUBSCRIPTION
+                      ? subscription_change(&place, changes)
+                      : change_send(&place, "PUT", "/properties", "", changes);
     json_decref(changes);
     place_close(&place);
     return is_done ? CLI_OK : CLI_FAILED;
@@ -219,8 +220,9 @@ int admin_queue_remove(struct admin_session *session, struct admin_words *words)
         if (is_done && place.own == SUBSCRIPTION)
             json_object_set_new(changes, key, json_null());
         else if (is_done)
-            is_done = change_ask(&place, "DELETE",
-                                 place.own == TOPIC ? "/properties?key=" : "/property/", key, NULL);
+            is_done =
+                change_send(&place, "DELETE",
+                            place.own == TOPIC ? "/properties?key=" : "/property/", key, NULL);
     }
     if (is_done && place.own == SUBSCRIPTION) is_done = subscription_change(&place, changes);
     json_decref(keys);

@@ -84,7 +84,7 @@ json_t *admin_silent_hosts(struct admin_session *session) {
 // CREDENTIALS
 
 // A command may run for longer than its token lives, so the headers are made for each request.
-static bool headers_make(struct admin_session *session) {
+static bool headers_build(struct admin_session *session) {
     struct rt_why why = {{0}};
     rt_buf_clear(&session->headers);
     rt_err err = http_credentials_print(session->credentials, &session->headers, &why);
@@ -203,7 +203,7 @@ bool admin_ask(struct admin_session *session, const char *method, const char *pa
     struct http_answer *answer = &session->answer;
     struct rt_buf target = {0};
     bool is_whole = path[0] == '/';  // a path outside of the admin API
-    if (!headers_make(session)) {
+    if (!headers_build(session)) {
         session->status = 0;
         session->body = "";
         session->body_size = 0;
@@ -248,7 +248,7 @@ json_t *admin_get(struct admin_session *session, const char *path, bool complain
     return is_good && !value ? json_null() : value;
 }
 
-static void question_answer(struct admin_question *question, struct http_exchange *exchange) {
+static void query_complete(struct admin_question *question, struct http_exchange *exchange) {
     struct rt_http_response *response = &exchange->answer.response;
     struct rt_why why;
     question->status = exchange->err ? 0 : response->status;
@@ -260,7 +260,7 @@ static void question_answer(struct admin_question *question, struct http_exchang
 
 void admin_get_all(struct admin_session *session, struct admin_question *questions, size_t count,
                    uint64_t timeout_ms) {
-    if (count == 0 || !headers_make(session)) return;
+    if (count == 0 || !headers_build(session)) return;
     struct rt_arena arena = {0};
     struct http_exchange *exchanges = rt_arena_zero(&arena, count, sizeof(*exchanges));
     const char *headers =
@@ -279,7 +279,7 @@ void admin_get_all(struct admin_session *session, struct admin_question *questio
             .timeout_ms = timeout_ms};
     }
     http_ask_all(session->machine, exchanges, count);
-    for (size_t i = 0; i < count; i++) question_answer(&questions[i], &exchanges[i]);
+    for (size_t i = 0; i < count; i++) query_complete(&questions[i], &exchanges[i]);
     rt_arena_fini(&arena);
 }
 

@@ -30,7 +30,7 @@ static uint64_t number_of(const json_t *object, const char *name) {
 }
 
 // Returns the broker's answer, or NULL after printing an error.
-static json_t *answer_ask(struct admin_session *session, const struct rt_buf *path) {
+static json_t *json_fetch(struct admin_session *session, const struct rt_buf *path) {
     return admin_get(session, (const char *)path->data, true);
 }
 
@@ -87,14 +87,14 @@ static void message_print(const json_t *message) {
 // FOLLOWING
 
 // Returns the answer about the copy that an event names, or NULL.
-static json_t *copy_ask(struct admin_session *session, const json_t *copy) {
+static json_t *copy_trace_fetch(struct admin_session *session, const json_t *copy) {
     struct admin_words words = {
         .items = {{RT_BYTES_LITERAL("topic"), rt_bytes_of(rt_json_text_of(copy, "topic")), true},
                   {RT_BYTES_LITERAL("id"), rt_bytes_of(rt_json_text_of(copy, "id")), true}},
         .count = 2};
     struct rt_buf path = {0};
     bool is_valid = admin_text_fill(session, "{topic}/trace?id={id|path}", &words, &path);
-    json_t *answer = is_valid ? answer_ask(session, &path) : NULL;
+    json_t *answer = is_valid ? json_fetch(session, &path) : NULL;
     rt_buf_fini(&path);
     return answer;
 }
@@ -109,7 +109,7 @@ static void messages_print(struct admin_session *session, const json_t *answer, 
         json_array_foreach(json_object_get(json_object_get(message, "history"), "events"), j,
                            event) {
             const json_t *copy = json_object_get(event, "movedTo");
-            json_t *other = copy ? copy_ask(session, copy) : NULL;
+            json_t *other = copy ? copy_trace_fetch(session, copy) : NULL;
             messages_print(session, other, moves + 1);
             json_decref(other);
         }
@@ -119,14 +119,14 @@ static void messages_print(struct admin_session *session, const json_t *answer, 
 // SEARCHING
 
 // Asks for one part of the result and prints it. Returns false after printing an error.
-static bool part_show(struct trace *trace) {
+static bool next_page_show(struct trace *trace) {
     struct rt_buf path = {0};
     uint64_t left = trace->limit - trace->found;
     rt_buf_print(&path, "%s&limit=%" PRIu64 "%s", (const char *)trace->path.data,
                  left < PAGE_MAX ? left : (uint64_t)PAGE_MAX, trace->from.data[0] ? "&from=" : "");
     broker_name_encode(rt_bytes_of((const char *)trace->from.data), &path);
     rt_buf_append(&path, RT_BYTES("", 1));
-    json_t *answer = answer_ask(trace->session, &path);
+    json_t *answer = json_fetch(trace->session, &path);
     rt_buf_fini(&path);
     if (!answer) return false;
     if (trace->prints_json)
@@ -168,12 +168,12 @@ static uint64_t clock_s(const struct trace *trace) {
     return rt_machine_wall_ns(trace->session->machine) / RT_NS_PER_S;
 }
 
-static int search(struct trace *trace) {
+static int trace_search(struct trace *trace) {
     uint64_t end_s = clock_s(trace) + trace->time_max_s;
-    bool is_answered = part_show(trace);
+    bool is_answered = next_page_show(trace);
     while (is_answered && trace->from.data[0] && trace->found < trace->limit &&
            clock_s(trace) < end_s)
-        is_answered = part_show(trace);
+        is_answered = next_page_show(trace);
     if (!trace->prints_json && (is_answered || trace->found || trace->from.data[0]))
         summary_print(trace, !is_answered);
     return is_answered ? CLI_OK : CLI_FAILED;
@@ -220,7 +220,7 @@ int admin_trace(struct admin_session *session, struct admin_words *words) {
                           .prints_json = admin_words_has(words, "json"),
                           .limit = PAGE_MAX,
                           .time_max_s = session->access->timeout_s};
-    int status = request_build(&trace, words) ? search(&trace) : CLI_USAGE;
+    int status = request_build(&trace, words) ? trace_search(&trace) : CLI_USAGE;
     rt_buf_fini(&trace.path);
     rt_buf_fini(&trace.from);
     return status;

@@ -59,7 +59,7 @@ static bool file_fill(struct admin_session *session, struct admin_words *words,
 }
 
 // A quota for the size of a backlog has no age, whatever --limitTime says.
-static void quota_settle(struct admin_words *words) {
+static void quota_age_clear(struct admin_words *words) {
     const struct admin_word *type = admin_words_find(words, "type");
     struct admin_word *time = admin_words_find(words, "limitTime");
     if (type && time && rt_bytes_equal(type->value, RT_BYTES_LITERAL("destination_storage")))
@@ -104,7 +104,7 @@ static int verb_run(struct admin_session *session, const struct admin_verb *verb
     struct rt_buf path = {0}, body = {0}, clusters = {0}, roles = {0}, before = {0}, file = {0};
     struct rt_why why = {{0}};
     int status = CLI_FAILED;
-    quota_settle(words);
+    quota_age_clear(words);
     uint64_t now_ms = rt_machine_wall_ns(session->machine) / RT_NS_PER_MS;
     rt_err err = admin_words_fill(verb->path, words, now_ms, &path, &why);
     rt_buf_append(&path, RT_BYTES("", 1));
@@ -222,7 +222,7 @@ static int own_flag_width(const char *argument, const char *next) {
 
 // Sorts the arguments into flags and words. Flags of the option table may stand anywhere, but after
 // a command that has a flag of the same name, the command's flag is meant.
-static void line_sort(const struct cli_call *call, struct line *line) {
+static void arguments_split(const struct cli_call *call, struct line *line) {
     *line = (struct line){.flags = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *)),
                           .words = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *))};
     for (int at = 0; at < call->argc;) {
@@ -278,14 +278,14 @@ static int line_explain(const struct line *line) {
 
 static bool explain_admin(const struct cli_call *call, int *status) {
     struct line line;
-    line_sort(call, &line);
+    arguments_split(call, &line);
     bool has_words = line.word_count > 0;
     if (has_words) *status = line_explain(&line);
     line_fini(&line);
     return has_words;
 }
 
-static int run_words(const struct admin_access *access, const struct line *line) {
+static int command_run(const struct admin_access *access, const struct line *line) {
     const struct admin_verb *verb = NULL;
     struct admin_words words;
     struct rt_why why = {{0}};
@@ -301,7 +301,7 @@ static int run_words(const struct admin_access *access, const struct line *line)
     return status;
 }
 
-static int run_complete(const struct admin_access *access, const char *const *words, int count) {
+static int completion_run(const struct admin_access *access, const char *const *words, int count) {
     enum { TIMEOUT_S = 2 };
     struct admin_access impatient = *access;
     struct admin_session session;
@@ -317,14 +317,14 @@ static int run_admin(const struct cli_call *call) {
     struct admin_access access;
     struct line line;
     struct cli_call flags = *call;
-    line_sort(call, &line);
+    arguments_split(call, &line);
     flags.argc = line.flag_count;
     flags.argv = line.flags;
     int status = pulsar_config_load(&flags, command_name, &ADMIN_URL_FLAG, 1, &access, NULL, NULL);
     if (!status) {
         bool completes = line.word_count && strcmp(line.words[0], "complete") == 0;
-        status = completes ? run_complete(&access, line.words, line.word_count)
-                           : run_words(&access, &line);
+        status = completes ? completion_run(&access, line.words, line.word_count)
+                           : command_run(&access, &line);
         rt_config_fini(&table, &access);
         if (status) status = CLI_FAILED;  // as pulsar-admin, also for wrong usage
     }

@@ -104,7 +104,8 @@ static bool has_ends(struct apply *run, const struct apply_item *space, const js
     return true;
 }
 
-void apply_amqp_take(struct apply *run, const struct apply_item *space, const json_t *definitions) {
+void apply_amqp_parse(struct apply *run, const struct apply_item *space,
+                      const json_t *definitions) {
     for (const struct section *section = sections; section < sections + SECTION_COUNT; section++) {
         const json_t *all = json_object_get(definitions, section->name);
         for (size_t i = 0; i < json_array_size(all); i++) {

@@ -151,8 +151,8 @@ struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind 
                                      const json_t *value);
 // Returns a new copy of the item's value without its defaults.
 json_t *apply_item_brief(struct apply *run, const struct apply_item *item);
-void apply_section_note(struct apply *run, const struct apply_kind *kind,
-                        const struct apply_item *parent);
+void apply_section_record(struct apply *run, const struct apply_kind *kind,
+                          const struct apply_item *parent);
 // Whether the file has this section of `parent`, and whether it has one of the kind anywhere.
 bool apply_has_section(struct apply *run, const struct apply_kind *kind,
                        const struct apply_item *parent);
@@ -172,9 +172,9 @@ rt_err apply_clusters_check(const struct apply *run, const json_t *names, struct
 json_t *apply_user_edit(const struct apply_item *item);
 json_t *apply_rules_edit(const struct apply_item *item);
 // Adds the items for the policies in the record of a namespace or topic of the cluster.
-void apply_policies_take(struct apply *run, const struct apply_item *owner, const json_t *record);
+void apply_policies_parse(struct apply *run, const struct apply_item *owner, const json_t *record);
 // Adds the items for the definitions that a namespace has exported.
-void apply_amqp_take(struct apply *run, const struct apply_item *space, const json_t *definitions);
+void apply_amqp_parse(struct apply *run, const struct apply_item *space, const json_t *definitions);
 bool apply_has_amqp(struct apply *run, const struct apply_item *space);  // any such section
 bool apply_binding_loses_end(struct apply *run, const struct apply_item *item);
 const char *apply_amqp_path(struct apply *run, const struct apply_item *space, const char *last);

@@ -44,12 +44,12 @@ static bool removal_check(struct apply *run, const struct apply_item *item) {
             : item->kind->holds_data && (item->is_hidden || !apply_has_kind(run, item->kind));
     if (!holder || !holder->is_removed || !blocks) return true;
     if (item->twin)
-        return apply_mistake_note(&run->mistake, item->twin->line, "%s: its tenant would be pruned",
-                                  apply_item_title(run, item));
-    return apply_mistake_note(&run->mistake, 0, "%s would be pruned, but has %s, and %s%s",
-                              apply_item_title(run, holder), apply_item_title(run, item),
-                              item->is_hidden ? "that is never pruned" : "the file names no ",
-                              item->is_hidden ? "" : item->kind->section);
+        return apply_mistake_record(&run->mistake, item->twin->line,
+                                    "%s: its tenant would be pruned", apply_item_title(run, item));
+    return apply_mistake_record(&run->mistake, 0, "%s would be pruned, but has %s, and %s%s",
+                                apply_item_title(run, holder), apply_item_title(run, item),
+                                item->is_hidden ? "that is never pruned" : "the file names no ",
+                                item->is_hidden ? "" : item->kind->section);
 }
 
 static bool removals_find(struct apply *run) {
@@ -91,8 +91,8 @@ static bool item_compare(struct apply *run, struct apply_item *item) {
                             : !item->is_hidden || is_never_pruned(item);
     if (!err && (item->is_changed || apply_binding_loses_end(run, item)) && item->kind->check)
         err = item->kind->check(run, item, &why);
-    return !err || apply_mistake_note(&run->mistake, item->line, "%s: %s",
-                                      apply_item_title(run, item), why.text);
+    return !err || apply_mistake_record(&run->mistake, item->line, "%s: %s",
+                                        apply_item_title(run, item), why.text);
 }
 
 bool apply_compare(struct apply *run) {

@@ -17,17 +17,17 @@ struct reading {
     bool reads_all;          // tenants and namespaces that the file does not name, too
 };
 
-static void ask(struct reading *self, const struct apply_item *item, const char *path,
-                take_fn *take) {
+static void request_add(struct reading *self, const struct apply_item *item, const char *path,
+                        take_fn *take) {
     if (apply_request_find(self->run, &self->next, "GET", path)) return;
     apply_request_add(self->run, &self->next, item, "GET", path, NULL);
     rt_buf_append(&self->handlers, RT_BYTES((const void *)&take, sizeof(take)));
 }
 
-static void ask_below(struct reading *self, const struct apply_item *item, const char *last,
-                      take_fn *take) {
+static void subpath_request_add(struct reading *self, const struct apply_item *item,
+                                const char *last, take_fn *take) {
     const char *path = apply_item_path(self->run, item);
-    ask(self, item, rt_arena_print(&self->run->arena, "%s%s", path, last), take);
+    request_add(self, item, rt_arena_print(&self->run->arena, "%s%s", path, last), take);
 }
 
 // Requests the page after that of `request`, if there is one.
@@ -36,10 +36,10 @@ static void page_follow(struct reading *self, const struct apply_request *reques
     const char *next = json_string_value(json_object_get(request->answer, "next"));
     const char *after = strstr(request->path, "after=");
     if (next)
-        ask(self, request->item,
-            rt_arena_print(arena, "%.*safter=%s", (int)(after - request->path), request->path,
-                           users_encode(arena, next)),
-            take);
+        request_add(self, request->item,
+                    rt_arena_print(arena, "%.*safter=%s", (int)(after - request->path),
+                                   request->path, users_encode(arena, next)),
+                    take);
 }
 
 static void members_add(struct apply *run, const struct apply_kind *kind,
@@ -58,8 +58,8 @@ static bool is_wanted(const struct reading *self, const struct apply_kind *kind,
 
 // WITHIN A NAMESPACE
 
-static void topic_take(struct apply *run, const struct apply_item *space, const char *name,
-                       const json_t *row) {
+static void topic_add(struct apply *run, const struct apply_item *space, const char *name,
+                      const json_t *row) {
     const char *target = json_string_value(json_object_get(row, "companionOf"));
     const char *full = rt_arena_print(&run->arena, "persistent://%s/%s", space->name, name);
     if (target) {
@@ -73,7 +73,7 @@ static void topic_take(struct apply *run, const struct apply_item *space, const 
     topic->is_hidden = json_is_true(json_object_get(row, "isShadow"));
     if (topic->is_hidden && run->flags.exports)
         pulsar_complain("apply", "note: the shadow topic %s is left out", full);
-    apply_policies_take(run, topic, json_object_get(row, "policies"));
+    apply_policies_parse(run, topic, json_object_get(row, "policies"));
     members_add(run, &apply_topic_property, topic, json_object_get(row, "properties"));
     const json_t *auth =
         json_object_get(json_object_get(run->records, space->name), "auth_policies");
@@ -92,13 +92,14 @@ static bool topics_take(struct reading *self, const struct apply_request *reques
     if (request->failure || !json_is_object(topics)) return false;
     run->cluster_name = rt_json_text_of(request->answer, "cluster");
     if (strcmp(strstr(request->path, "after="), "after=") == 0)
-        apply_policies_take(run, request->item, json_object_get(run->records, request->item->name));
-    json_object_foreach(topics, name, row) topic_take(run, request->item, name, row);
+        apply_policies_parse(run, request->item,
+                             json_object_get(run->records, request->item->name));
+    json_object_foreach(topics, name, row) topic_add(run, request->item, name, row);
     page_follow(self, request, topics_take);
     return true;
 }
 
-static bool rules_take(struct reading *self, const struct apply_request *request) {
+static bool on_rules(struct reading *self, const struct apply_request *request) {
     const json_t *all = json_object_get(request->answer, "rules");
     if (request->failure || !json_is_array(all)) return false;
     for (size_t i = 0; i < json_array_size(all); i++) {
@@ -107,7 +108,7 @@ static bool rules_take(struct reading *self, const struct apply_request *request
         apply_cluster_add(self->run, &apply_rules, request->item,
                           rt_json_text_of(json_array_get(all, i), "principal"), rules);
     }
-    page_follow(self, request, rules_take);
+    page_follow(self, request, on_rules);
     return true;
 }
 
@@ -116,19 +117,19 @@ static bool lacks_amqp(const struct apply_request *request) {
            strstr(rt_json_text_of(request->answer, "reason"), "no AMQP listener");
 }
 
-static bool amqp_take(struct reading *self, const struct apply_request *request) {
+static bool on_amqp(struct reading *self, const struct apply_request *request) {
     if (lacks_amqp(request)) return !apply_has_amqp(self->run, request->item);
-    if (!request->failure) apply_amqp_take(self->run, request->item, request->answer);
+    if (!request->failure) apply_amqp_parse(self->run, request->item, request->answer);
     return !request->failure;
 }
 
 // Checks that AMQP is available, for a namespace that is yet to be created.
-static bool listener_take(struct reading *self, const struct apply_request *request) {
+static bool on_listener(struct reading *self, const struct apply_request *request) {
     (void)self;
     return !lacks_amqp(request);
 }
 
-static bool space_take(struct reading *self, const struct apply_request *request) {
+static bool on_namespace(struct reading *self, const struct apply_request *request) {
     struct apply *run = self->run;
     const struct apply_item *space = request->item;
     if (request->failure) return false;
@@ -136,16 +137,17 @@ static bool space_take(struct reading *self, const struct apply_request *request
     json_object_set(run->records, space->name, request->answer);
     members_add(run, &apply_space_property, space, json_object_get(request->answer, "properties"));
     members_add(run, &apply_space_grant, space, json_object_get(auth, "namespace_auth"));
-    ask_below(self, space, "/topicSettings?after=", topics_take);
-    if (is_wanted(self, &apply_rules, space)) ask_below(self, space, "/rules?after=", rules_take);
+    subpath_request_add(self, space, "/topicSettings?after=", topics_take);
+    if (is_wanted(self, &apply_rules, space))
+        subpath_request_add(self, space, "/rules?after=", on_rules);
     if (!space->twin || apply_has_amqp(run, space))
-        ask(self, space, apply_amqp_path(run, space, "definitions"), amqp_take);
+        request_add(self, space, apply_amqp_path(run, space, "definitions"), on_amqp);
     return true;
 }
 
 // TENANTS AND NAMESPACES
 
-static bool spaces_take(struct reading *self, const struct apply_request *request) {
+static bool on_namespaces(struct reading *self, const struct apply_request *request) {
     struct apply *run = self->run;
     const bool reads_others =
         run->flags.exports || (run->flags.prunes && apply_has_kind(run, &apply_space));
@@ -160,29 +162,31 @@ static bool spaces_take(struct reading *self, const struct apply_request *reques
         if (space->is_hidden && run->flags.exports)
             pulsar_complain("apply", "note: the namespace %s is left out, for its name", name);
         if (space->twin || (reads_others && !space->is_hidden))
-            ask_below(self, space, "", space_take);
+            subpath_request_add(self, space, "", on_namespace);
     }
     return true;
 }
 
-static void spaces_ask(struct reading *self, const char *tenant) {
-    ask(self, NULL, rt_arena_print(&self->run->arena, "namespaces/%s", tenant), spaces_take);
+static void namespaces_request(struct reading *self, const char *tenant) {
+    request_add(self, NULL, rt_arena_print(&self->run->arena, "namespaces/%s", tenant),
+                on_namespaces);
 }
 
-static bool limits_take(struct reading *self, const struct apply_request *request) {
+static bool on_limits(struct reading *self, const struct apply_request *request) {
     members_add(self->run, &apply_limit, request->item, json_object_get(request->answer, "limits"));
     return !request->failure;
 }
 
-static bool tenant_take(struct reading *self, const struct apply_request *request) {
+static bool on_tenant(struct reading *self, const struct apply_request *request) {
     if (request->failure) return false;
     const struct apply_item *tenant = apply_cluster_add(
         self->run, &apply_tenant, NULL, strchr(request->path, '/') + 1, request->answer);
-    if (is_wanted(self, &apply_limit, tenant)) ask_below(self, tenant, "/limits", limits_take);
+    if (is_wanted(self, &apply_limit, tenant))
+        subpath_request_add(self, tenant, "/limits", on_limits);
     return true;
 }
 
-static bool tenants_take(struct reading *self, const struct apply_request *request) {
+static bool on_tenants(struct reading *self, const struct apply_request *request) {
     struct apply *run = self->run;
     for (size_t i = 0; !request->failure && i < json_array_size(request->answer); i++) {
         const char *name = json_string_value(json_array_get(request->answer, i));
@@ -190,15 +194,15 @@ static bool tenants_take(struct reading *self, const struct apply_request *reque
         if (strcmp(name, APPLY_OWN_TENANT) == 0 ||
             (!self->reads_all && !apply_item_find(run, &run->file, &apply_tenant, NULL, name)))
             continue;
-        ask(self, NULL, rt_arena_print(&run->arena, "tenants/%s", name), tenant_take);
-        if (self->reads_all && !json_object_get(run->tenants, name)) spaces_ask(self, name);
+        request_add(self, NULL, rt_arena_print(&run->arena, "tenants/%s", name), on_tenant);
+        if (self->reads_all && !json_object_get(run->tenants, name)) namespaces_request(self, name);
     }
     return !request->failure;
 }
 
 // THE CLUSTER
 
-static bool users_take(struct reading *self, const struct apply_request *request) {
+static bool on_users(struct reading *self, const struct apply_request *request) {
     const json_t *all = json_object_get(request->answer, "users");
     if (request->failure || !json_is_array(all)) return false;
     for (size_t i = 0; i < json_array_size(all); i++) {
@@ -208,23 +212,23 @@ static bool users_take(struct reading *self, const struct apply_request *request
         if (json_is_true(json_object_get(row, "hasPassword")))
             user->password = rt_json_text_of(row, "hash");
     }
-    page_follow(self, request, users_take);
+    page_follow(self, request, on_users);
     return true;
 }
 
-static bool settings_take(struct reading *self, const struct apply_request *request) {
+static bool on_settings(struct reading *self, const struct apply_request *request) {
     self->run->cluster_name = rt_json_text_of(request->answer, "clusterName");
     self->run->superuser_roles = rt_json_text_of(request->answer, "superUserRoles");
     return !request->failure && self->run->cluster_name[0];
 }
 
 // Ignores a failure, since the list only serves a check that the broker makes, too.
-static bool clusters_take(struct reading *self, const struct apply_request *request) {
+static bool on_clusters(struct reading *self, const struct apply_request *request) {
     if (!request->failure) self->run->clusters = request->answer;
     return true;
 }
 
-static bool round_run(struct reading *self) {
+static bool round_send(struct reading *self) {
     struct apply_requests round = self->next;
     struct rt_buf handlers = self->handlers;
     bool is_read = true;
@@ -243,23 +247,25 @@ static bool round_run(struct reading *self) {
     return is_read;
 }
 
-static void first_ask(struct reading *self) {
+static void first_requests_add(struct reading *self) {
     struct apply *run = self->run;
     const bool has_users = is_wanted(self, &apply_user, NULL);
     const bool has_tenants = is_wanted(self, &apply_tenant, NULL);
     self->reads_all = run->flags.exports || (run->flags.prunes && has_tenants);
-    if (has_users || has_tenants) ask(self, NULL, "brokers/configuration/runtime", settings_take);
+    if (has_users || has_tenants)
+        request_add(self, NULL, "brokers/configuration/runtime", on_settings);
     if (has_users)
-        ask(self, NULL,
-            run->flags.exports ? "users?after=" : "users?hashes=true&after=", users_take);
+        request_add(self, NULL,
+                    run->flags.exports ? "users?after=" : "users?hashes=true&after=", on_users);
     for (size_t i = 0; i < run->file.count; i++) {
         const struct apply_item *item = run->file.all[i];
         if (item->kind != &apply_space) continue;
-        spaces_ask(self, apply_tenant_of(run, item));
-        if (apply_has_amqp(run, item)) ask(self, NULL, "/admin/v3/amqp/vhosts", listener_take);
+        namespaces_request(self, apply_tenant_of(run, item));
+        if (apply_has_amqp(run, item))
+            request_add(self, NULL, "/admin/v3/amqp/vhosts", on_listener);
     }
-    if (has_tenants) ask(self, NULL, "tenants", tenants_take);
-    ask(self, NULL, "clusters", clusters_take);
+    if (has_tenants) request_add(self, NULL, "tenants", on_tenants);
+    request_add(self, NULL, "clusters", on_clusters);
 }
 
 bool apply_cluster_read(struct apply *run) {
@@ -267,8 +273,8 @@ bool apply_cluster_read(struct apply *run) {
     // The first request goes through the session, which explains a wrong address or certificate,
     // and remembers the host that answers.
     bool is_read = admin_ask(&run->session, "GET", "brokers/version", RT_BYTES("", 0));
-    if (is_read) first_ask(&self);
-    while (is_read && self.next.count) is_read = round_run(&self);
+    if (is_read) first_requests_add(&self);
+    while (is_read && self.next.count) is_read = round_send(&self);
     apply_requests_fini(&self.next);
     rt_buf_fini(&self.handlers);
     return is_read;

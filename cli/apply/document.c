@@ -10,7 +10,7 @@
 #include "runtime/config/suggest.h"
 #include "runtime/mem.h"
 
-bool apply_mistake_note(struct apply_mistake *mistake, size_t line, const char *format, ...) {
+bool apply_mistake_record(struct apply_mistake *mistake, size_t line, const char *format, ...) {
     va_list arguments;
     if (mistake->text[0]) return false;
     mistake->line = line;
@@ -54,10 +54,10 @@ static bool event_next(struct reader *self) {
             line += self->text.data[i] == '\n';
     }
     if (!parser->context)
-        return apply_mistake_note(self->mistake, line, "%s",
-                                  parser->problem ? parser->problem : "out of memory");
-    return apply_mistake_note(self->mistake, line, "%s, %s from line %zu", parser->problem,
-                              parser->context, parser->context_mark.line + 1);
+        return apply_mistake_record(self->mistake, line, "%s",
+                                    parser->problem ? parser->problem : "out of memory");
+    return apply_mistake_record(self->mistake, line, "%s, %s from line %zu", parser->problem,
+                                parser->context, parser->context_mark.line + 1);
 }
 
 static bool total_add(struct reader *self, size_t line, struct extent extent) {
@@ -65,14 +65,15 @@ static bool total_add(struct reader *self, size_t line, struct extent extent) {
     self->total.bytes += extent.bytes;
     if (extent.depth > self->total.depth) self->total.depth = extent.depth;
     if (extent.depth > APPLY_DEPTH_MAX)
-        return apply_mistake_note(self->mistake, line, "values are nested more than %d deep",
-                                  APPLY_DEPTH_MAX);
+        return apply_mistake_record(self->mistake, line, "values are nested more than %d deep",
+                                    APPLY_DEPTH_MAX);
     if (self->total.nodes <= APPLY_NODES_MAX && self->total.bytes <= APPLY_TEXT_BYTES_MAX)
         return true;
-    return apply_mistake_note(self->mistake, line,
-                              "with its aliases expanded, the file exceeds %d keys and values, or "
-                              "%d MiB",
-                              APPLY_NODES_MAX, APPLY_TEXT_BYTES_MAX >> 20);
+    return apply_mistake_record(
+        self->mistake, line,
+        "with its aliases expanded, the file exceeds %d keys and values, or "
+        "%d MiB",
+        APPLY_NODES_MAX, APPLY_TEXT_BYTES_MAX >> 20);
 }
 
 static bool alias_read(struct reader *self, struct apply_node *node, size_t depth) {
@@ -81,7 +82,7 @@ static bool alias_read(struct reader *self, struct apply_node *node, size_t dept
         json_object_get(self->anchor_numbers, (const char *)self->event.data.alias.anchor);
     struct anchor anchor;
     if (!number)
-        return apply_mistake_note(self->mistake, line, "the alias has no anchor before it");
+        return apply_mistake_record(self->mistake, line, "the alias has no anchor before it");
     memcpy(&anchor, self->anchors.data + sizeof(anchor) * (size_t)json_integer_value(number),
            sizeof(anchor));
     *node = (struct apply_node){anchor.node->type, line, .text = anchor.node->text,
@@ -96,7 +97,7 @@ static bool scalar_read(struct reader *self, struct apply_node *node) {
     node->text = rt_arena_text(self->arena, text);
     node->is_plain = self->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     if (strlen(node->text) < text.size)
-        return apply_mistake_note(self->mistake, node->line, "a text cannot have a NUL");
+        return apply_mistake_record(self->mistake, node->line, "a text cannot have a NUL");
     return total_add(self, node->line, (struct extent){.bytes = text.size});
 }
 
@@ -108,12 +109,12 @@ static struct apply_node *pair_read(struct reader *self, size_t depth, json_t *l
     if (!key) return NULL;
     const json_t *former = key->text ? json_object_get(lines, key->text) : NULL;
     if (!key->text)
-        apply_mistake_note(self->mistake, key->line, "a key must be a text");
+        apply_mistake_record(self->mistake, key->line, "a key must be a text");
     else if (key->is_plain && strcmp(key->text, "<<") == 0)
-        apply_mistake_note(self->mistake, key->line, "the merge key << is not supported");
+        apply_mistake_record(self->mistake, key->line, "the merge key << is not supported");
     else if (former)
-        apply_mistake_note(self->mistake, key->line, "the key '%.100s' is already in line %lld",
-                           key->text, (long long)json_integer_value(former));
+        apply_mistake_record(self->mistake, key->line, "the key '%.100s' is already in line %lld",
+                             key->text, (long long)json_integer_value(former));
     if (self->mistake->text[0] || !event_next(self)) return NULL;
     json_object_set_new_nocheck(lines, key->text, json_integer((json_int_t)key->line));
     struct apply_node *value = node_read(self, depth);
@@ -155,7 +156,8 @@ static struct apply_node *node_read(struct reader *self, size_t depth) {
     const char *name = rt_arena_optional_text(self->arena, (const char *)label);
     const struct extent before = self->total;
     self->total.depth = 0;
-    if (tag) apply_mistake_note(self->mistake, node->line, "tags such as !!str are not supported");
+    if (tag)
+        apply_mistake_record(self->mistake, node->line, "tags such as !!str are not supported");
     if (tag || !total_add(self, node->line, (struct extent){.nodes = 1, .depth = depth}) ||
         !(node->type == APPLY_SCALAR ? scalar_read(self, node)
                                      : children_read(self, node, depth + 1)))
@@ -176,7 +178,7 @@ static const struct apply_node *stream_read(struct reader *self) {
         if (!event_next(self)) return NULL;
     }
     if (self->event.type != YAML_DOCUMENT_START_EVENT) {
-        apply_mistake_note(self->mistake, 1, "the file is empty");
+        apply_mistake_record(self->mistake, 1, "the file is empty");
         return NULL;
     }
     const struct apply_node *root = event_next(self) ? node_read(self, 0) : NULL;
@@ -184,8 +186,8 @@ static const struct apply_node *stream_read(struct reader *self) {
         if (!root || !event_next(self)) return NULL;
     }
     if (self->event.type == YAML_STREAM_END_EVENT) return root;
-    apply_mistake_note(self->mistake, self->event.start_mark.line + 1,
-                       "a second document begins; a file has only one");
+    apply_mistake_record(self->mistake, self->event.start_mark.line + 1,
+                         "a second document begins; a file has only one");
     return NULL;
 }
 
@@ -256,18 +258,18 @@ bool apply_key_refuse(const struct apply_node *node, const char *const *known, s
     const int shown = size < 80 ? (int)size + (node->key[size] != '\0') : 80;
     words_join(known, count, all, sizeof(all));
     if (near)
-        return apply_mistake_note(mistake, node->line, "unknown key '%.*s'; did you mean '%s'?",
-                                  shown, node->key, near);
-    return apply_mistake_note(mistake, node->line, "unknown key '%.*s'; there are: %s", shown,
-                              node->key, all);
+        return apply_mistake_record(mistake, node->line, "unknown key '%.*s'; did you mean '%s'?",
+                                    shown, node->key, near);
+    return apply_mistake_record(mistake, node->line, "unknown key '%.*s'; there are: %s", shown,
+                                node->key, all);
 }
 
 static json_t *type_refuse(const struct apply_node *node, const char *wanted,
                            struct apply_mistake *mistake) {
     if (node->key)
-        apply_mistake_note(mistake, node->line, "'%.100s' must be %s", node->key, wanted);
+        apply_mistake_record(mistake, node->line, "'%.100s' must be %s", node->key, wanted);
     else
-        apply_mistake_note(mistake, node->line, "an item of this list must be %s", wanted);
+        apply_mistake_record(mistake, node->line, "an item of this list must be %s", wanted);
     return NULL;
 }
 

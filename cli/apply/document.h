@@ -19,7 +19,7 @@ struct apply_mistake {
     char text[512];  // "": there is none
 };
 // Returns false.
-bool apply_mistake_note(struct apply_mistake *mistake, size_t line, const char *format, ...)
+bool apply_mistake_record(struct apply_mistake *mistake, size_t line, const char *format, ...)
     RT_PRINTF(3, 4);
 
 struct apply_node {

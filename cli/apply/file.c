@@ -72,7 +72,7 @@ static const char *variable_find(const struct apply *run, const char *name) {
 // Reads a user's password from its file or variable. A relative path starts at the folder of the
 // applied file. Errors name neither path nor variable, since a password may have been put there by
 // mistake.
-static bool password_take(struct apply *run, struct apply_item *user) {
+static bool password_load(struct apply *run, struct apply_item *user) {
     const char *file = json_string_value(json_object_get(user->value, "passwordFile"));
     const char *variable = json_string_value(json_object_get(user->value, "passwordEnv"));
     const char *slash = strrchr(run->path, '/'), *wrong = NULL;
@@ -95,7 +95,8 @@ static bool password_take(struct apply *run, struct apply_item *user) {
     }
     json_object_del(user->value, "passwordFile");
     json_object_del(user->value, "passwordEnv");
-    return !wrong || apply_mistake_note(&run->mistake, user->line, "user %s %s", user->name, wrong);
+    return !wrong ||
+           apply_mistake_record(&run->mistake, user->line, "user %s %s", user->name, wrong);
 }
 
 // Reads one item. The value of a kind with `keeps_members` is completed later, when the cluster's
@@ -110,20 +111,20 @@ static bool item_read(struct apply *run, const struct apply_node *node,
     struct rt_why why = {{0}};
     if (!value) return false;
     if (!kind->keeps_members && apply_item_complete(run, &read, shape, &why))
-        return apply_mistake_note(&run->mistake, node->line, "%s", why.text);
+        return apply_mistake_record(&run->mistake, node->line, "%s", why.text);
     if (!read.name[0])
-        return apply_mistake_note(&run->mistake, node->line, "the name of a %s cannot be empty",
-                                  kind->noun);
+        return apply_mistake_record(&run->mistake, node->line, "the name of a %s cannot be empty",
+                                    kind->noun);
     struct apply_item *item =
         apply_item_add(run, &run->file, kind, parent, read.name, json_incref(read.value));
     if (item->line)
-        return apply_mistake_note(&run->mistake, node->line, "this %s is already in line %zu",
-                                  kind->noun, item->line);
+        return apply_mistake_record(&run->mistake, node->line, "this %s is already in line %zu",
+                                    kind->noun, item->line);
     item->line = node->line;
     if ((kind == &apply_tenant || kind == &apply_space) && apply_path_name_check(run, item, &why))
-        return apply_mistake_note(&run->mistake, node->line, "%s: %s", apply_item_title(run, item),
-                                  why.text);
-    if (kind == &apply_user) return password_take(run, item);
+        return apply_mistake_record(&run->mistake, node->line, "%s: %s",
+                                    apply_item_title(run, item), why.text);
+    if (kind == &apply_user) return password_load(run, item);
     return !has_sections(kind) || sections_read(run, node, item);
 }
 
@@ -134,10 +135,11 @@ static bool sections_read(struct apply *run, const struct apply_node *node,
         if (!kind) continue;
         // Requires an explicit [] or {}, since an empty section prunes everything of its kind.
         if (section->type != (kind->is_list ? APPLY_LIST : APPLY_MAP))
-            return apply_mistake_note(&run->mistake, section->line, "'%s' must be %s", section->key,
-                                      kind->is_list ? "a list; [] is an empty one"
-                                                    : "a map of names; {} is an empty one");
-        apply_section_note(run, kind, parent);
+            return apply_mistake_record(&run->mistake, section->line, "'%s' must be %s",
+                                        section->key,
+                                        kind->is_list ? "a list; [] is an empty one"
+                                                      : "a map of names; {} is an empty one");
+        apply_section_record(run, kind, parent);
         for (const struct apply_node *child = section->first; child; child = child->next) {
             if (!item_read(run, child, kind, parent)) return false;
         }
@@ -148,8 +150,8 @@ static bool sections_read(struct apply *run, const struct apply_node *node,
 bool apply_file_read(struct apply *run, struct rt_bytes text) {
     const struct apply_node *root = apply_document_read(text, &run->arena, &run->mistake);
     if (root && root->type != APPLY_MAP)
-        return apply_mistake_note(&run->mistake, root->line,
-                                  "the file must be a map with users, tenants or namespaces");
+        return apply_mistake_record(&run->mistake, root->line,
+                                    "the file must be a map with users, tenants or namespaces");
     return root && keys_check(run, root, NULL) && sections_read(run, root, NULL);
 }
 

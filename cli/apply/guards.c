@@ -10,7 +10,7 @@
 // USERS
 
 // Checks that a superuser remains, and one with a password if one has a password now.
-static bool superuser_stays(struct apply *run) {
+static bool superuser_remains_check(struct apply *run) {
     const struct apply_item *lost = NULL;
     unsigned before = 0, after = 0;  // 1: there is a superuser; 2: with a password
     for (size_t i = 0; i < run->cluster.count; i++) {
@@ -28,20 +28,20 @@ static bool superuser_stays(struct apply *run) {
         if (rank > after) after = rank;
     }
     if (!lost || after >= before) return true;
-    return apply_mistake_note(&run->mistake, lost->twin ? lost->twin->line : 0,
-                              "no superuser%s would be left; keep %s one, or add another",
-                              after ? " with a password" : "", lost->name);
+    return apply_mistake_record(&run->mistake, lost->twin ? lost->twin->line : 0,
+                                "no superuser%s would be left; keep %s one, or add another",
+                                after ? " with a password" : "", lost->name);
 }
 
 static bool right_check(struct apply *run, const struct apply_item *item, const char *role) {
     const struct apply_item *user = apply_item_find(run, &run->cluster, &apply_user, NULL, role);
     if (!user || !user->is_removed) return true;
-    return apply_mistake_note(&run->mistake, item->line,
-                              "%s: the user %s would be pruned, which removes this right too",
-                              apply_item_title(run, item), role);
+    return apply_mistake_record(&run->mistake, item->line,
+                                "%s: the user %s would be pruned, which removes this right too",
+                                apply_item_title(run, item), role);
 }
 
-static bool rights_stay(struct apply *run) {
+static bool rights_remain_check(struct apply *run) {
     const size_t prefix = strlen(BROKER_PRINCIPAL_PREFIX);
     for (size_t i = 0; i < run->file.count && !run->mistake.text[0]; i++) {
         const struct apply_item *item = run->file.all[i];
@@ -88,8 +88,8 @@ static bool edits_are_admitted(struct apply *run) {
 // MESSAGES. This check avoids starting a run that would fail. The brokers check again as they
 // delete.
 
-static void log_ask(struct apply *run, struct apply_requests *looks, const struct apply_item *topic,
-                    const char *local) {
+static void stats_request_add(struct apply *run, struct apply_requests *looks,
+                              const struct apply_item *topic, const char *local) {
     apply_request_add(run, looks, topic, "GET",
                       rt_arena_print(&run->arena, "persistent/%s/%s/internalStats",
                                      topic->parent->name, users_encode(&run->arena, local)),
@@ -97,18 +97,18 @@ static void log_ask(struct apply *run, struct apply_requests *looks, const struc
 }
 
 // Requests the stats of a topic, and of the other topics that hold its delayed and half messages.
-static void topic_ask(struct apply *run, struct apply_requests *looks,
-                      const struct apply_item *topic) {
+static void topic_requests_add(struct apply *run, struct apply_requests *looks,
+                               const struct apply_item *topic) {
     const long long count = json_integer_value(json_object_get(topic->value, "partitions"));
     const json_t *staging_topics =
         json_object_get(run->staging_topics,
                         rt_arena_print(&run->arena, "%s/%s", topic->parent->name, topic->name));
-    if (!count) log_ask(run, looks, topic, topic->name);
+    if (!count) stats_request_add(run, looks, topic, topic->name);
     for (long long i = 0; i < count; i++)
-        log_ask(run, looks, topic,
-                rt_arena_print(&run->arena, "%s-partition-%lld", topic->name, i));
+        stats_request_add(run, looks, topic,
+                          rt_arena_print(&run->arena, "%s-partition-%lld", topic->name, i));
     for (size_t i = 0; i < json_array_size(staging_topics); i++)
-        log_ask(run, looks, topic, json_string_value(json_array_get(staging_topics, i)));
+        stats_request_add(run, looks, topic, json_string_value(json_array_get(staging_topics, i)));
 }
 
 static bool is_zero(const json_t *count) {
@@ -132,7 +132,7 @@ static bool removals_are_empty(struct apply *run, const struct apply_kind *kind)
         const char *last =
             rt_arena_print(&run->arena, "queue?name=%s", users_encode(&run->arena, item->name));
         if (kind == &apply_topic)
-            topic_ask(run, &looks, item);
+            topic_requests_add(run, &looks, item);
         else
             apply_request_add(run, &looks, item, "GET", apply_amqp_path(run, item->parent, last),
                               NULL);
@@ -156,7 +156,8 @@ static bool removals_are_empty(struct apply *run, const struct apply_kind *kind)
 }
 
 bool apply_guards_pass(struct apply *run) {
-    if (!superuser_stays(run) || !rights_stay(run) || !edits_are_admitted(run)) return false;
+    if (!superuser_remains_check(run) || !rights_remain_check(run) || !edits_are_admitted(run))
+        return false;
     const bool are_queues_empty = removals_are_empty(run, &apply_queue);
     return removals_are_empty(run, &apply_topic) && are_queues_empty;
 }

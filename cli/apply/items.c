@@ -58,7 +58,7 @@ rt_err apply_item_complete(struct apply *run, struct apply_item *item,
     const char *name;
     json_t *member;
     if (!item->kind->has_own_parser) {
-        json_t *value = broker_value_shape_take(shape, item->value, why);
+        json_t *value = broker_value_shape_parse(shape, item->value, why);
         if (!value) return RT_EINVAL;
         item->value = apply_keep(run, value);
     }
@@ -107,8 +107,8 @@ json_t *apply_item_brief(struct apply *run, const struct apply_item *item) {
 
 // SECTIONS
 
-void apply_section_note(struct apply *run, const struct apply_kind *kind,
-                        const struct apply_item *parent) {
+void apply_section_record(struct apply *run, const struct apply_kind *kind,
+                          const struct apply_item *parent) {
     json_object_set_new(run->file.sections, key_of(run, kind, parent, ""), json_true());
     json_object_set_new(run->file.sections, kind->section, json_true());
 }

@@ -203,7 +203,8 @@ const struct apply_kind apply_limit = {"limit",
 static const struct broker_value_member no_members[] = {{0}};
 static const struct broker_value_shape space_shape = OBJECT(no_members);
 
-static rt_err space_check(struct apply *run, const struct apply_item *item, struct rt_why *why) {
+static rt_err namespace_check(struct apply *run, const struct apply_item *item,
+                              struct rt_why *why) {
     const char *name = apply_tenant_of(run, item);
     if (json_is_true(json_object_get(run->tenants, name)) ||
         apply_item_find(run, &run->file, &apply_tenant, NULL, name))
@@ -211,7 +212,7 @@ static rt_err space_check(struct apply *run, const struct apply_item *item, stru
     return rt_why_set(why, RT_EINVAL, "its tenant is neither in the file nor in the cluster");
 }
 
-static void space_set(struct apply *run, const struct apply_item *item) {
+static void namespace_set(struct apply *run, const struct apply_item *item) {
     apply_request_add(run, &run->stages[APPLY_SPACES], item, "PUT", apply_item_path(run, item),
                       NULL);
 }
@@ -221,9 +222,13 @@ static void space_remove(struct apply *run, const struct apply_item *item) {
                       apply_item_path(run, item), NULL);
 }
 
-const struct apply_kind apply_space = {
-    "namespace",          "namespaces",     .shape = &space_shape, .keeps_members = true,
-    .check = space_check, .set = space_set, .remove = space_remove};
+const struct apply_kind apply_space = {"namespace",
+                                       "namespaces",
+                                       .shape = &space_shape,
+                                       .keeps_members = true,
+                                       .check = namespace_check,
+                                       .set = namespace_set,
+                                       .remove = space_remove};
 
 // TOPICS
 
@@ -350,13 +355,13 @@ static const char *properties_path(struct apply *run, const struct apply_item *i
     return rt_arena_print(&run->arena, "%s/properties", apply_item_path(run, item->parent));
 }
 
-static void space_property_set(struct apply *run, const struct apply_item *item) {
+static void namespace_property_set(struct apply *run, const struct apply_item *item) {
     json_object_set(shared_body(run, APPLY_SPACE_SETTINGS, item, "PUT", properties_path(run, item)),
                     item->name, item->value);
 }
 
 // Runs after the namespace has its new settings, and before topics lose theirs.
-static void space_property_remove(struct apply *run, const struct apply_item *item) {
+static void namespace_property_remove(struct apply *run, const struct apply_item *item) {
     apply_request_add(run, &run->stages[APPLY_TOPICS], item, "DELETE",
                       path_below(run, item, "property/"), NULL);
 }
@@ -366,8 +371,8 @@ const struct apply_kind apply_space_property = {"property",
                                                 &apply_space,
                                                 &broker_value_text,
                                                 .check = property_check,
-                                                .set = space_property_set,
-                                                .remove = space_property_remove};
+                                                .set = namespace_property_set,
+                                                .remove = namespace_property_remove};
 
 // A new topic has its properties from its creation on.
 static void topic_property_set(struct apply *run, const struct apply_item *item) {

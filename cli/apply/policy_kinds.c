@@ -71,8 +71,8 @@ static const struct broker_value_shape *shape_find(const struct apply_kind *kind
     const struct row found = row_find(kind, node->key);
     if (found.policy && !found.refusal) return found.policy->value;
     if (found.refusal) {
-        apply_mistake_note(mistake, node->line, "set '%s' with 'geminga admin', since %s",
-                           node->key, found.refusal);
+        apply_mistake_record(mistake, node->line, "set '%s' with 'geminga admin', since %s",
+                             node->key, found.refusal);
         return NULL;
     }
     struct row rows[ROWS_MAX];
@@ -83,8 +83,8 @@ static const struct broker_value_shape *shape_find(const struct apply_kind *kind
     return NULL;
 }
 
-static const struct broker_value_shape *space_shape(const struct apply_node *node,
-                                                    struct apply_mistake *mistake) {
+static const struct broker_value_shape *namespace_shape(const struct apply_node *node,
+                                                        struct apply_mistake *mistake) {
     return shape_find(&apply_space_policy, node, mistake);
 }
 
@@ -136,7 +136,7 @@ static const json_t *stored_value(struct apply *run, const struct row *row, bool
     return json_object_size(all) ? all : NULL;
 }
 
-void apply_policies_take(struct apply *run, const struct apply_item *owner, const json_t *record) {
+void apply_policies_parse(struct apply *run, const struct apply_item *owner, const json_t *record) {
     const bool is_of_space = owner->kind == &apply_space;
     const struct apply_kind *kind = is_of_space ? &apply_space_policy : &apply_topic_policy;
     struct row rows[ROWS_MAX];
@@ -208,7 +208,7 @@ static void policy_set(struct apply *run, const struct apply_item *item) {
 const struct apply_kind apply_space_policy = {"policy",
                                               "policies",
                                               &apply_space,
-                                              .shape_of = space_shape,
+                                              .shape_of = namespace_shape,
                                               .normalize = policy_normalize,
                                               .check = policy_check,
                                               .set = policy_set,

@@ -52,8 +52,8 @@ static const char *edit_failure(struct apply *run, const struct apply_request *r
                : NULL;
 }
 
-static void answer_take(struct apply *run, struct apply_request *request,
-                        struct http_exchange *exchange) {
+static void reply_record(struct apply *run, struct apply_request *request,
+                         struct http_exchange *exchange) {
     struct rt_http_response *response = &exchange->answer.response;
     struct rt_why why = {{0}};
     json_t *answer = NULL;
@@ -128,7 +128,7 @@ static bool window_send(struct apply *run, struct apply_request **window, size_t
     }
     if (!err) http_ask_all(session->machine, exchanges, count);
     for (size_t i = 0; !err && i < count; i++) {
-        answer_take(run, window[i], &exchanges[i]);
+        reply_record(run, window[i], &exchanges[i]);
         is_answered &= window[i]->status != 0;
     }
     rt_buf_fini(&headers);

@@ -105,8 +105,8 @@ static const json_t *result_find(const json_t *status, uint64_t number) {
 }
 
 // Returns once the run has given up its pin, so that the next one can begin.
-static int follow(struct admin_session *session, const struct backup_flags *flags,
-                  uint64_t number) {
+static int backup_follow(struct admin_session *session, const struct backup_flags *flags,
+                         uint64_t number) {
     uint64_t seen_ms = now_ms(session), shown_ms = seen_ms, pause_ms = POLL_FIRST_MS;
     for (; now_ms(session) - seen_ms < UNSEEN_MS;
          pause_ms += pause_ms < POLL_MS ? pause_ms / 4 : 0) {
@@ -142,8 +142,8 @@ static bool key_drop_if_serving(struct admin_session *session) {
     return true;
 }
 
-static int take(struct admin_session *session, const struct backup_flags *flags,
-                struct rt_bytes body) {
+static int backup_request(struct admin_session *session, const struct backup_flags *flags,
+                          struct rt_bytes body) {
     json_t *run = NULL;
     if (!key_drop_if_serving(session) || !admin_ask(session, "POST", path_of(session), body))
         return CLI_FAILED;
@@ -156,13 +156,13 @@ static int take(struct admin_session *session, const struct backup_flags *flags,
     if (rt_json_parse(answer, &run, NULL)) run = NULL;
     uint64_t number = number_of(run, "run");
     json_decref(run);
-    if (number) return follow(session, flags, number);
+    if (number) return backup_follow(session, flags, number);
     pulsar_complain("backup", "the broker's answer names no backup");
     return CLI_FAILED;
 }
 
-static int body_make(struct admin_session *session, const struct backup_flags *flags,
-                     struct rt_buf *body) {
+static int body_build(struct admin_session *session, const struct backup_flags *flags,
+                      struct rt_buf *body) {
     struct backup_key key;
     struct rt_why why = {{0}};
     if (flags->key_file[0] && backup_key_read_now(session->machine, flags->key_file, &key, &why)) {
@@ -182,8 +182,8 @@ static int body_make(struct admin_session *session, const struct backup_flags *f
 }
 
 // `header` gets the token of a standby, and has to last as long as the session is used.
-static int token_make(struct admin_session *session, const struct backup_flags *flags,
-                      struct rt_buf *header) {
+static int token_header_build(struct admin_session *session, const struct backup_flags *flags,
+                              struct rt_buf *header) {
     struct standby_tokens tokens;
     if (!flags->standby_key_file[0]) return CLI_OK;
     const int status =
@@ -198,15 +198,15 @@ static int token_make(struct admin_session *session, const struct backup_flags *
 static int backups_take(struct admin_session *session, const struct backup_flags *flags) {
     struct rt_buf body = {0}, header = {0};
     uint64_t due_ms = now_ms(session);
-    int status = token_make(session, flags, &header);
-    if (!status) status = body_make(session, flags, &body);
-    if (!status) status = take(session, flags, rt_buf_bytes(&body));
+    int status = token_header_build(session, flags, &header);
+    if (!status) status = body_build(session, flags, &body);
+    if (!status) status = backup_request(session, flags, rt_buf_bytes(&body));
     while (!status && flags->every_s) {
         uint64_t at_ms = now_ms(session);
         due_ms += flags->every_s * 1000;
         if (due_ms < at_ms) due_ms = at_ms;
         cli_pause_now(session->machine, due_ms - at_ms);
-        take(session, flags, rt_buf_bytes(&body));
+        backup_request(session, flags, rt_buf_bytes(&body));
     }
     rt_buf_fini(&body);
     rt_buf_fini(&header);

@@ -86,17 +86,17 @@ static void on_quick_closed(struct rt_task *task) {
     object_store_close(rt_container_of(task, struct check, task)->place.store, task);
 }
 
-static void finish(struct check *self) {
+static void stores_close(struct check *self) {
     rt_task_init(&self->task, on_quick_closed, "backup.store_closed");
     object_store_close(self->quick.store, &self->task);
 }
 
 // VERIFYING
 
-static void manifest_next(struct check *self);
+static void next_manifest_load(struct check *self);
 
-static void on_damage(struct backup_verify *verify, const char *key, const char *reason) {
-    (void)verify;
+static void on_damage(struct backup_verify *verify_start, const char *key, const char *reason) {
+    (void)verify_start;
     printf("%s: %s\n", key, reason);
 }
 
@@ -107,27 +107,27 @@ static void progress_fire(struct rt_timer *timer) {
     rt_timer_after(timer, PROGRESS_S * RT_NS_PER_S);
 }
 
-static void on_verified(struct backup_verify *verify, rt_err err) {
-    struct check *self = rt_container_of(verify, struct check, verify);
+static void on_verified(struct backup_verify *verify_start, rt_err err) {
+    struct check *self = rt_container_of(verify_start, struct check, verify);
     char time[RT_TIME_TEXT_SIZE];
-    const char *name =
-        rt_arena_print(&self->arena, "the backup of %s of cluster %s",
-                       rt_time_print(verify->manifest->cut_ms, time), verify->manifest->instance);
+    const char *name = rt_arena_print(&self->arena, "the backup of %s of cluster %s",
+                                      rt_time_print(verify_start->manifest->cut_ms, time),
+                                      verify_start->manifest->instance);
     rt_timer_cancel(&self->progress);
     if (!err)
         printf("%s is whole: %zu ledgers, %" PRIu64 " entries, %s, %" PRIu64 " metadata records\n",
-               name, verify->manifest->ledger_count, verify->entries,
-               size_text(self, verify->checked_bytes), verify->nodes);
+               name, verify_start->manifest->ledger_count, verify_start->entries,
+               size_text(self, verify_start->checked_bytes), verify_start->nodes);
     fflush(stdout);
     if (err)
-        complain(self, rt_arena_print(&self->arena, "%s: %s%s", name, verify->why.text,
-                                      verify->damaged_objects
+        complain(self, rt_arena_print(&self->arena, "%s: %s%s", name, verify_start->why.text,
+                                      verify_start->damaged_objects
                                           ? "; delete them, and the next backup is whole"
                                           : ""));
-    manifest_next(self);
+    next_manifest_load(self);
 }
 
-static void verify(struct check *self) {
+static void verify_start(struct check *self) {
     self->checked = self->fetch.object->instance;
     self->verify = (struct backup_verify){.place = &self->place,
                                           .manifest = &self->fetch.manifest,
@@ -156,11 +156,11 @@ static void on_manifest(struct backup_fetch *fetch, rt_err err) {
     struct check *self = rt_container_of(fetch, struct check, fetch);
     if (err && err != RT_ENOTFOUND) complain(self, fetch->why.text);
     if (!err && !self->verifies) row_print(self);
-    if (!err && self->verifies && fetch->manifest.cut_ms <= self->at_ms) return verify(self);
-    manifest_next(self);
+    if (!err && self->verifies && fetch->manifest.cut_ms <= self->at_ms) return verify_start(self);
+    next_manifest_load(self);
 }
 
-static void manifest_next(struct check *self) {
+static void next_manifest_load(struct check *self) {
     while (self->left > 0) {
         const struct backup_object *object = &self->listing.objects[--self->left];
         if (self->checked && !self->flags.takes_all && strcmp(self->checked, object->instance) == 0)
@@ -172,7 +172,7 @@ static void manifest_next(struct check *self) {
     }
     if (self->verifies && !self->checked && !self->status)
         complain(self, "there is no such backup");
-    finish(self);
+    stores_close(self);
 }
 
 static int number_compare(const void *one, const void *other) {
@@ -198,7 +198,7 @@ static void on_listed(struct backup_listing *listing, rt_err err) {
                "INSTANCE", "CLUSTER");
     if (!self->verifies) listing_sort(self);
     self->left = listing->count;
-    manifest_next(self);
+    next_manifest_load(self);
 }
 
 static void check_begin(struct rt_task *task) {
@@ -237,7 +237,7 @@ static rt_err flags_check(struct check *self, struct rt_why *why) {
 
 // Asks the cluster for the location of its backups. Returns an exit status, after printing any
 // error.
-static int place_ask(struct check *self) {
+static int backup_url_fetch(struct check *self) {
     struct admin_session session;
     struct rt_why why = {"the cluster names no geminga.backupUrl"};
     const int status = admin_session_open(&session, self->command, &self->flags.access);
@@ -286,7 +286,7 @@ static int run_check(const struct cli_call *call) {
         pulsar_complain(self->command, "%s", why.text);
         self->status = CLI_USAGE;
     }
-    if (!self->status && !self->flags.from[0]) self->status = place_ask(self);
+    if (!self->status && !self->flags.from[0]) self->status = backup_url_fetch(self);
     if (!self->status) check_now(self);
     int status = self->status;
     if (is_loaded) rt_config_fini(call->command->options, &self->flags);

@@ -26,7 +26,7 @@ static const struct rt_option_table table = {
 static const struct rt_option_table access_table = {
     .name = "restore", .options = options + 1, .count = sizeof(options) / sizeof(options[0]) - 1};
 
-static int adopt(struct admin_session *session, bool is_forced) {
+static int adopt_request(struct admin_session *session, bool is_forced) {
     const char *path = is_forced ? "restore/adopt?force=true" : "restore/adopt";
     if (!admin_ask(session, "POST", path, RT_BYTES(NULL, 0))) return CLI_FAILED;
     if (session->status == 204) {
@@ -41,7 +41,7 @@ static int adopt(struct admin_session *session, bool is_forced) {
     return CLI_FAILED;
 }
 
-static int finish(struct admin_session *session, bool is_forced) {
+static int finish_request(struct admin_session *session, bool is_forced) {
     (void)is_forced;
     if (!admin_ask(session, "POST", "restore/finish", RT_BYTES(NULL, 0))) return CLI_FAILED;
     if (session->status != 204) return admin_answer_show(session, "POST");
@@ -49,8 +49,8 @@ static int finish(struct admin_session *session, bool is_forced) {
     return CLI_OK;
 }
 
-static int run(const struct cli_call *call, const char *name,
-               int (*ask)(struct admin_session *session, bool is_forced)) {
+static int session_run(const struct cli_call *call, const char *name,
+                       int (*ask)(struct admin_session *session, bool is_forced)) {
     static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct adopt_config config = {0};
     struct admin_session session;
@@ -66,11 +66,11 @@ static int run(const struct cli_call *call, const char *name,
 }
 
 static int run_adopt(const struct cli_call *call) {
-    return run(call, command_name, adopt);
+    return session_run(call, command_name, adopt_request);
 }
 
 static int run_finish(const struct cli_call *call) {
-    return run(call, "restore finish", finish);
+    return session_run(call, "restore finish", finish_request);
 }
 
 const struct cli_command restore_command_adopt = {

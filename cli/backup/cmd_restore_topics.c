@@ -92,7 +92,7 @@ struct restoring {
     unsigned restored, present, failed;
 };
 
-static json_t *member_need(json_t *object, const char *key) {
+static json_t *member_ensure(json_t *object, const char *key) {
     if (!json_object_get(object, key)) json_object_set_new(object, key, json_object());
     return json_object_get(object, key);
 }
@@ -127,7 +127,7 @@ static bool is_wanted(const struct restoring *self, const struct broker_name *na
 }
 
 // Objects of Pulsar and of early releases name only their cluster.
-static void object_take(struct restoring *self, json_t *object, struct rt_arena *arena) {
+static void object_add(struct restoring *self, json_t *object, struct rt_arena *arena) {
     const char *key = rt_json_text_of(object, "key"), *index = strstr(key, "-index");
     const char *instance = rt_json_text_of(object, "instance");
     struct broker_name name;
@@ -142,8 +142,8 @@ static void object_take(struct restoring *self, json_t *object, struct rt_arena 
     if (!is_wanted(self, &name, whole)) return;
     if (!*instance)
         instance = rt_arena_print(arena, "cluster-%s", rt_json_text_of(object, "cluster"));
-    json_t *topic = member_need(member_need(self->installations, instance), whole);
-    json_t *log = member_need(topic, rt_arena_print(arena, "%d", name.partition));
+    json_t *topic = member_ensure(member_ensure(self->installations, instance), whole);
+    json_t *log = member_ensure(topic, rt_arena_print(arena, "%d", name.partition));
     json_object_set(log, index ? rt_arena_text(arena, RT_BYTES(key, (size_t)(index - key))) : key,
                     object);
 }
@@ -157,7 +157,7 @@ static bool objects_list(struct restoring *self) {
                       rt_arena_print(&arena, "restore/objects?from=%s%s", self->from, after), true);
         const json_t *objects = json_object_get(page, "objects");
         for (size_t i = 0; i < json_array_size(objects); i++)
-            object_take(self, json_array_get(objects, i), &arena);
+            object_add(self, json_array_get(objects, i), &arena);
         const char *next = users_encode(&arena, rt_json_text_of(page, "next"));
         after = *next ? rt_arena_print(&self->arena, "&after=%s", next) : NULL;
         rt_arena_fini(&arena);
@@ -258,8 +258,8 @@ static void log_print(const struct restoring *self, const char *full, const json
 }
 
 // Returns the answer to the last part, or NULL after printing an error.
-static json_t *parts_send(struct restoring *self, const char *path, json_t *request,
-                          const json_t *ledgers) {
+static json_t *ledger_batches_send(struct restoring *self, const char *path, json_t *request,
+                                   const json_t *ledgers) {
     json_t *answer = NULL, *end_offset = NULL;
     size_t at = 0, count = json_array_size(ledgers);
     do {
@@ -291,7 +291,7 @@ static bool log_restore(struct restoring *self, const char *full, json_t *plan, 
             arena, "persistent/%.*s/%s/restoredLedgers?from=%s&dryRun=%s", (int)space.size,
             (const char *)space.data, users_encode(arena, rt_arena_text(arena, name.local)),
             self->from, self->config.is_dry_run ? "true" : "false");
-        answer = parts_send(self, path, request, json_object_get(plan, "ledgers"));
+        answer = ledger_batches_send(self, path, request, json_object_get(plan, "ledgers"));
     }
     const char *state = rt_json_text_of(answer, "state");
     bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;
@@ -363,7 +363,7 @@ static int deleted_restore(struct restoring *self) {
     return CLI_USAGE;
 }
 
-static int restore(struct restoring *self) {
+static int topics_restore(struct restoring *self) {
     const char *whole;
     json_t *topic;
     const struct topics_config *config = &self->config;
@@ -388,7 +388,7 @@ static int restore(struct restoring *self) {
     return self->failed ? CLI_FAILED : CLI_OK;
 }
 
-static int run(const struct cli_call *call) {
+static int run_topics(const struct cli_call *call) {
     static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct restoring self = {.installations = json_object()};
     self.words = rt_arena_zero(&self.arena, (size_t)call->argc + 1, sizeof(*self.words));
@@ -397,7 +397,7 @@ static int run(const struct cli_call *call) {
     bool is_loaded = status == CLI_OK;
     if (!status) status = admin_session_open(&self.session, command_name, &self.config.access);
     if (!status) {
-        status = restore(&self);
+        status = topics_restore(&self);
         admin_session_close(&self.session);
     }
     if (is_loaded) rt_config_fini(&table, &self.config);
@@ -420,5 +420,5 @@ const struct cli_command restore_command_topics = {
         "  geminga restore topics orders --from /mnt/backups --key-file backup.key\n"
         "  geminga restore topics --from s3://offload --dry-run",
     .options = &table,
-    .run = run,
+    .run = run_topics,
 };

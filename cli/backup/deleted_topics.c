@@ -132,7 +132,7 @@ static const char *query_of(struct run *self, const char *topic) {
                           users_encode(&self->arena, as));
 }
 
-static bool row_change(struct run *self, const json_t *row) {
+static bool row_restore_or_purge(struct run *self, const json_t *row) {
     const struct deleted_request *request = self->request;
     struct admin_session *session = self->session;
     struct rt_arena *arena = &self->arena;
@@ -171,7 +171,7 @@ static bool row_change(struct run *self, const json_t *row) {
     return !why;
 }
 
-static int chosen_run(struct run *self) {
+static int chosen_process(struct run *self) {
     const struct deleted_request *request = self->request;
     bool is_done = true;
     for (size_t i = 0; i < request->name_count; i++)
@@ -183,7 +183,8 @@ static int chosen_run(struct run *self) {
         return CLI_USAGE;
     }
     if (request->is_dry_run && count) rows_print(self, self->chosen);
-    for (size_t i = 0; i < count; i++) is_done &= row_change(self, json_array_get(self->chosen, i));
+    for (size_t i = 0; i < count; i++)
+        is_done &= row_restore_or_purge(self, json_array_get(self->chosen, i));
     return is_done ? CLI_OK : CLI_FAILED;
 }
 
@@ -200,7 +201,7 @@ int deleted_topics_run(struct admin_session *session, const struct deleted_reque
     }
     self.chosen = request->name_count ? json_array() : admin_get(session, "deletedTopics", true);
     if (request->name_count)
-        status = chosen_run(&self);
+        status = chosen_process(&self);
     else if (self.chosen)
         rows_print(&self, self.chosen);
     else

@@ -30,7 +30,7 @@ struct reading {
     struct rt_arena arena;  // of one record
 };
 
-static rt_err unreadable(struct reading *self) {
+static rt_err unreadable_error(struct reading *self) {
     return rt_why_set(&self->backup->why, RT_ECORRUPT,
                       "the offsets of groups in the backup cannot be decoded");
 }
@@ -48,7 +48,7 @@ static const char *key_of(enum coord_section section, struct rt_bytes topic, int
     return kept;
 }
 
-static rt_err record_take(struct reading *self, const struct broker_entry_message *message) {
+static rt_err record_apply(struct reading *self, const struct broker_entry_message *message) {
     struct coord_record_key key;
     struct coord_offset offset = {0};
     struct rt_bytes value = {0};
@@ -56,9 +56,9 @@ static rt_err record_take(struct reading *self, const struct broker_entry_messag
         (key.section != COORD_SECTION_OFFSETS && key.section != COORD_SECTION_UNMIRRORED))
         return RT_OK;
     if (!message->is_empty && !broker_entry_value(&self->messages, message, &value))
-        return unreadable(self);
+        return unreadable_error(self);
     if (value.size && !coord_offset_decode(key.section, key.name, value, &offset))
-        return unreadable(self);
+        return unreadable_error(self);
     if (!value.size) coord_offset_name_decode(key.name, &offset);
     const char *space = rt_arena_text(&self->arena, key.space);
     const char *name = rt_arena_text(&self->arena, offset.topic);
@@ -77,18 +77,19 @@ static rt_err record_take(struct reading *self, const struct broker_entry_messag
     return RT_OK;
 }
 
-static rt_err entry_take(void *context, struct rt_bytes entry) {
+static rt_err entry_apply(void *context, struct rt_bytes entry) {
     struct reading *self = context;
     struct broker_entry_facts facts;
-    if (broker_entry_facts(entry, &facts)) return unreadable(self);
+    if (broker_entry_facts(entry, &facts)) return unreadable_error(self);
     if (facts.is_marker) return RT_OK;
-    rt_err err = broker_entry_messages_read(&self->messages, entry) ? unreadable(self) : RT_OK;
+    rt_err err =
+        broker_entry_messages_read(&self->messages, entry) ? unreadable_error(self) : RT_OK;
     for (uint32_t i = 0; !err && i < self->messages.count; i++)
-        err = record_take(self, &self->messages.items[i]);
+        err = record_apply(self, &self->messages.items[i]);
     return err;
 }
 
-static rt_err offsets_need(struct opened_backup *backup, enum broker_mirror_family family) {
+static rt_err offsets_load_once(struct opened_backup *backup, enum broker_mirror_family family) {
     if (backup->offsets[family]) return RT_OK;
     struct reading self = {.backup = backup, .family = family, .offsets = json_object()};
     size_t count;
@@ -96,7 +97,7 @@ static rt_err offsets_need(struct opened_backup *backup, enum broker_mirror_fami
     rt_err err = RT_OK;
     for (; !err && count--; node++) {
         const bool is_cursor = strchr(node->path + strlen(log_prefixes[family]), '/') != NULL;
-        if (!is_cursor) err = opened_backup_replay(backup, node->path, entry_take, &self);
+        if (!is_cursor) err = opened_backup_replay(backup, node->path, entry_apply, &self);
     }
     if (err)
         json_decref(self.offsets);
@@ -135,7 +136,7 @@ rt_err opened_backup_mirror_correct(struct opened_backup *backup, const struct b
     const enum broker_mirror_family family = traits == broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA)
                                                  ? BROKER_MIRRORS_OF_KAFKA
                                                  : BROKER_MIRRORS_OF_ROCKETMQ;
-    err = offsets_need(backup, family);
+    err = offsets_load_once(backup, family);
     if (err) return err;
     const struct rt_bytes name = rt_bytes_skip(topic->full, strlen("persistent://"));
     const json_t *offsets = backup->offsets[family];

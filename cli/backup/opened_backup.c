@@ -17,16 +17,16 @@ static const char *const roots[] = {
 
 // THE STORE, on the machine's first loop
 
-static struct opened_backup *of_task(struct rt_task *task) {
+static struct opened_backup *backup_of_task(struct rt_task *task) {
     return rt_container_of(task, struct opened_backup, task);
 }
 
-static void step_end(struct opened_backup *self, rt_err err) {
+static void call_end(struct opened_backup *self, rt_err err) {
     self->err = err;
     rt_latch_open(self->ended);
 }
 
-static rt_err step_now(struct opened_backup *self, void (*begin)(struct rt_task *task)) {
+static rt_err loop_call_now(struct opened_backup *self, void (*begin)(struct rt_task *task)) {
     self->ended = rt_latch_new();
     rt_task_init(&self->task, begin, "restore.topics");
     rt_post(rt_machine_loop(self->machine, 0), &self->task);
@@ -42,28 +42,28 @@ static void on_fetched(struct backup_restore *restore, rt_err err) {
     if (!err)
         err = object_store_open(rt_loop_current(), &self->place.settings, &self->place.store,
                                 &self->why);
-    step_end(self, err);
+    call_end(self, err);
 }
 
 static void fetch_begin(struct rt_task *task) {
-    backup_restore_fetch(&of_task(task)->restore, rt_loop_current());
+    backup_restore_fetch(&backup_of_task(task)->restore, rt_loop_current());
 }
 
-static void on_got(struct object_get *get, rt_err err) {
+static void on_object(struct object_get *get, rt_err err) {
     struct opened_backup *self = rt_container_of(get, struct opened_backup, get);
     rt_buf_clear(&self->found);
     rt_buf_append(&self->found, rt_slice_bytes(get->data));
     rt_slice_drop(&get->data);
     if (err) self->why = get->why;
-    step_end(self, err);
+    call_end(self, err);
 }
 
 static void get_begin(struct rt_task *task) {
-    object_get(of_task(task)->place.store, &of_task(task)->get);
+    object_get(backup_of_task(task)->place.store, &backup_of_task(task)->get);
 }
 
 static void on_store_closed(struct rt_task *task) {
-    step_end(of_task(task), RT_OK);
+    call_end(backup_of_task(task), RT_OK);
 }
 
 static void on_released(struct object_delete *release, rt_err err) {
@@ -74,7 +74,7 @@ static void on_released(struct object_delete *release, rt_err err) {
 }
 
 static void release_begin(struct rt_task *task) {
-    struct opened_backup *self = of_task(task);
+    struct opened_backup *self = backup_of_task(task);
     self->release = (struct object_delete){
         .keys = &self->restore.hold.key, .key_count = 1, .done = on_released};
     if (!self->restore.hold.is_stored) return on_released(&self->release, RT_OK);
@@ -140,12 +140,12 @@ rt_err opened_backup_open(struct opened_backup *self, struct rt_machine *machine
     self->machine = machine;
     self->restore.accepts_missing = true;  // what other topics lack does not matter
     self->restore.done = on_fetched;
-    rt_err err = step_now(self, fetch_begin);
+    rt_err err = loop_call_now(self, fetch_begin);
     return err ? err : snapshot_read(self);
 }
 
 void opened_backup_close(struct opened_backup *self) {
-    if (self->place.store) RT_IGNORE(step_now(self, release_begin));  // it cannot fail
+    if (self->place.store) RT_IGNORE(loop_call_now(self, release_begin));  // it cannot fail
     backup_restore_fini(&self->restore);
     rt_buf_fini(&self->found);
     rt_buf_fini(&self->commits);
@@ -194,8 +194,8 @@ rt_err opened_backup_piece(struct opened_backup *self, const struct backup_ledge
                                                              piece->pack, arena),
                                     .offset = piece->offset,
                                     .size = piece->size,
-                                    .done = on_got};
-    rt_err err = step_now(self, get_begin);
+                                    .done = on_object};
+    rt_err err = loop_call_now(self, get_begin);
     if (err) return err;
     self->read_bytes += self->found.size;
     err = backup_ledger_piece_open(ledger, piece, rt_buf_bytes(&self->found), &plain, reader);
@@ -219,7 +219,7 @@ rt_err opened_backup_last_entry(struct opened_backup *self, int64_t id, struct r
 
 // RECORDS
 
-static rt_err damaged(struct opened_backup *self, const char *path) {
+static rt_err damage_error(struct opened_backup *self, const char *path) {
     return rt_why_set(&self->why, RT_ECORRUPT, "%s is missing or damaged in the backup", path);
 }
 
@@ -237,7 +237,7 @@ static void gap_mark(struct proto_ml_ledger *row, struct rt_arena *arena) {
 rt_err opened_backup_topic(struct opened_backup *self, const struct opened_node *node,
                            struct rt_arena *arena, struct proto_ml_info *info) {
     struct broker_log_record record;
-    if (broker_record_decode(node->data, arena, &record)) return damaged(self, node->path);
+    if (broker_record_decode(node->data, arena, &record)) return damage_error(self, node->path);
     const struct broker_directory *directory = &record.directory;
     size_t count = record.info.ledger_count, at = 0;
     for (size_t i = 0; i < directory->count; i++) count += directory->pages[i].count;
@@ -251,7 +251,7 @@ rt_err opened_backup_topic(struct opened_backup *self, const struct opened_node 
         const char *path = rt_arena_text(arena, rt_buf_bytes(&self->found));
         const struct opened_node *stored = opened_backup_node(self, path);
         if (!stored || broker_page_decode(stored->data, page, arena, &rows))
-            return damaged(self, path);
+            return damage_error(self, path);
         for (size_t k = 0; k < rows.ledger_count; k++) all[at++] = rows.ledgers[k];
         if (at && page->before_gap == page->last_ledger) gap_mark(&all[at - 1], arena);
     }
@@ -269,11 +269,11 @@ rt_err opened_backup_cursor(struct opened_backup *self, const struct opened_node
     enum proto_ml_compression compression;
     if (broker_record_decompress(node->data, arena, &bytes, &compression) ||
         proto_pb_decode(&proto_ml_cursor_message, bytes, arena, cursor))
-        return damaged(self, node->path);
+        return damage_error(self, node->path);
     if (cursor->cursor_ledger >= 0) {
         rt_err err = opened_backup_last_entry(self, cursor->cursor_ledger, arena, &bytes);
         if (err || !proto_pb_decode(&proto_ml_acks_message, bytes, arena, state)) return err;
-        return damaged(self, node->path);
+        return damage_error(self, node->path);
     }
     *state = (struct proto_ml_acks){.mark_delete = cursor->mark_delete,
                                     .ranges = cursor->ranges,

@@ -19,7 +19,7 @@ struct replay {
     uint64_t coordinator;
 };
 
-static rt_err entry_take(struct replay *self, struct rt_bytes entry, struct rt_arena *arena) {
+static rt_err entry_apply(struct replay *self, struct rt_bytes entry, struct rt_arena *arena) {
     struct txn_record *records;
     size_t count;
     if (txn_entry_decode(entry, arena, &records, &count))
@@ -44,7 +44,7 @@ static rt_err ledger_replay(struct replay *self, const struct proto_ml_ledger *r
         if (ledger.pieces[i].first_entry + ledger.pieces[i].entries - 1 <= done) continue;
         err = opened_backup_piece(self->backup, &ledger, i, &arena, &reader);
         while (!err && backup_piece_next(&reader, &entry)) {
-            if (reader.entry - 1 > done) err = entry_take(self, entry, &arena);
+            if (reader.entry - 1 > done) err = entry_apply(self, entry, &arena);
         }
         rt_arena_fini(&arena);
     }

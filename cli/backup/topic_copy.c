@@ -125,7 +125,7 @@ static rt_err ledgers_check(struct run *run, struct part *part) {
 }
 
 // A partition without a record was never used.
-static rt_err part_read(struct run *run, size_t index) {
+static rt_err partition_read(struct run *run, size_t index) {
     struct part *part = &run->parts[index];
     struct rt_arena *arena = &run->arena;
     const char *suffix = run->whole ? rt_arena_print(arena, "-partition-%zu", index) : "";
@@ -149,7 +149,7 @@ static rt_err part_read(struct run *run, size_t index) {
     return err ? err : cursors_read(run, part, path);
 }
 
-static rt_err parts_read(struct run *run) {
+static rt_err partitions_read(struct run *run) {
     run->whole =
         opened_backup_node(run->backup, backup_partitioned_path(&run->source, &run->arena));
     size_t count = 1;
@@ -166,7 +166,7 @@ static rt_err parts_read(struct run *run) {
     }
     run->parts = rt_arena_zero(&run->arena, count, sizeof(*run->parts));
     rt_err err = RT_OK;
-    while (!err && run->count < count) err = part_read(run, run->count++);
+    while (!err && run->count < count) err = partition_read(run, run->count++);
     return err;
 }
 
@@ -277,7 +277,7 @@ static rt_err existence_refuse(struct run *run, const char *mark) {
                       rt_time_print(strtoull(mark, NULL, 10), time));
 }
 
-static rt_err parts_claim(struct run *run, bool is_dry_run) {
+static rt_err partitions_claim(struct run *run, bool is_dry_run) {
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
         rt_err err = ask(run, part, "restoreClaim",
                          json_pack("{s:s, s:b, s:I}", "mark", run->mark, "dryRun", is_dry_run,
@@ -292,7 +292,7 @@ static rt_err parts_claim(struct run *run, bool is_dry_run) {
 
 // Releases the claims: without their partitioned topic they would only block another topic of that
 // name.
-static void claims_give_up(struct run *run) {
+static void claims_release(struct run *run) {
     const struct rt_why why = run->backup->why;
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
         if (has_state(part, "claimed"))
@@ -302,11 +302,11 @@ static void claims_give_up(struct run *run) {
     run->backup->why = why;
 }
 
-static rt_err whole_create(struct run *run, const struct part *part) {
+static rt_err partitioned_create(struct run *run, const struct part *part) {
     json_t *former = NULL, *properties = json_object(), *value;
     struct rt_buf text = {0};
     const char *key;
-    RT_IGNORE(rt_json_parse(run->whole->data, &former, NULL));  // parts_read has parsed it
+    RT_IGNORE(rt_json_parse(run->whole->data, &former, NULL));  // partitions_read has parsed it
     json_object_foreach(json_object_get(former, "properties"), key, value) {
         const char *kept = json_is_string(value) ? json_string_value(value) : "";
         kept = backup_renumber_setting(key, kept, run->nonce, &run->arena);
@@ -400,7 +400,7 @@ static rt_err record_build(struct run *run, struct part *part) {
     return err;
 }
 
-static rt_err part_copy(struct run *run, struct part *part) {
+static rt_err partition_copy(struct run *run, struct part *part) {
     rt_err err = RT_OK;
     for (size_t i = 0; !err && i < part->info.ledger_count; i++) {
         part->ids[i].id = part->ids[i].former;
@@ -431,28 +431,29 @@ static rt_err offsets_commit(struct run *run, const struct part *part) {
 
 // THE STEPS
 
-static struct part *first_with(const struct run *run, const char *state) {
+static struct part *first_in_state(const struct run *run, const char *state) {
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
         if (has_state(part, state)) return part;
     }
     return NULL;
 }
 
-static rt_err parts_copy(struct run *run) {
+static rt_err partitions_copy(struct run *run) {
     const bool needs_whole =
         run->whole && !json_is_true(json_object_get(run->parts->claim, "hasWhole"));
-    rt_err err = parts_claim(run, false);
-    const struct part *first = first_with(run, "claimed");
+    rt_err err = partitions_claim(run, false);
+    const struct part *first = first_in_state(run, "claimed");
     if (!first) return err;
-    if (!err && needs_whole) err = whole_create(run, first);
-    if (err && needs_whole && (first_with(run, "exists") || run->copy->session->status == 409)) {
-        claims_give_up(run);
+    if (!err && needs_whole) err = partitioned_create(run, first);
+    if (err && needs_whole &&
+        (first_in_state(run, "exists") || run->copy->session->status == 409)) {
+        claims_release(run);
         return err;
     }
     if (!err) err = policies_copy(run, first);
     if (!err) err = schema_copy(run, first);
     for (struct part *part = run->parts; !err && part < run->parts + run->count; part++) {
-        if (has_state(part, "claimed")) err = part_copy(run, part);
+        if (has_state(part, "claimed")) err = partition_copy(run, part);
     }
     for (struct part *part = run->parts; !err && part < run->parts + run->count; part++) {
         if (has_state(part, "claimed")) err = record_put(run, part, "log", "", part->record);
@@ -477,10 +478,10 @@ enum topic_copy_result topic_copy_run(struct topic_copy *copy) {
         broker_name_parse(rt_bytes_of(copy->target), &run.target) || run.target.partition >= 0 ||
         !run.target.is_persistent)
         err = refuse(&run, "this is not the name of a persistent topic, or that of a partition");
-    if (!err) err = parts_read(&run);
-    if (!err && !copy->lacks_namespace) err = parts_claim(&run, true);
-    const bool is_present = !copy->lacks_namespace && !first_with(&run, "free");
-    if (!err && !is_present && !copy->is_dry_run) err = parts_copy(&run);
+    if (!err) err = partitions_read(&run);
+    if (!err && !copy->lacks_namespace) err = partitions_claim(&run, true);
+    const bool is_present = !copy->lacks_namespace && !first_in_state(&run, "free");
+    if (!err && !is_present && !copy->is_dry_run) err = partitions_copy(&run);
     copy->why = run.backup->why;
     for (size_t i = 0; i < run.count; i++) json_decref(run.parts[i].claim);
     rt_arena_fini(&run.arena);

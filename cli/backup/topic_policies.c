@@ -23,7 +23,7 @@ struct reading {
     int64_t schema_version;  // -1: the broker's own; -2: none is parsed
 };
 
-static rt_err unreadable(struct reading *self) {
+static rt_err unreadable_error(struct reading *self) {
     return rt_why_set(&self->backup->why, RT_ECORRUPT,
                       "the policies of topics in the backup cannot be decoded");
 }
@@ -37,27 +37,27 @@ static rt_err definition_read(struct reading *self, int64_t version, struct rt_b
     struct rt_bytes bytes;
     size_t at = 0;
     if (!node || proto_pb_decode(&proto_schema_locator_message, node->data, &self->arena, &locator))
-        return unreadable(self);
+        return unreadable_error(self);
     while (at < locator.version_count && locator.versions[at].version != version) at++;
-    if (at == locator.version_count) return unreadable(self);
+    if (at == locator.version_count) return unreadable_error(self);
     rt_err err = opened_backup_last_entry(self->backup, locator.versions[at].position.ledger,
                                           &self->arena, &bytes);
     if (err) return err;
     if (proto_pb_decode(&proto_schema_entry_message, bytes, &self->arena, &entry) ||
         proto_pb_decode(&proto_schema_info_message, entry.info, &self->arena, &info))
-        return unreadable(self);
+        return unreadable_error(self);
     *definition = info.definition;
     return RT_OK;
 }
 
 // Parses the schema of the entry's writer.
-static rt_err schema_need(struct reading *self) {
+static rt_err schema_ensure(struct reading *self) {
     struct proto_pulsar_metadata metadata = {0};
     struct rt_bytes definition = rt_bytes_of(topic_event_schema);
     int64_t version = -1;
     if (proto_pb_decode(&proto_pulsar_metadata_message, self->messages.parts.metadata, &self->arena,
                         &metadata))
-        return unreadable(self);
+        return unreadable_error(self);
     if (!broker_schema_version_read(metadata.schema_version, &version)) version = -1;
     if (version == self->schema_version) return RT_OK;
     rt_err err = version < 0 ? RT_OK : definition_read(self, version, &definition);
@@ -68,7 +68,7 @@ static rt_err schema_need(struct reading *self) {
 }
 
 // Brokers ignore a damaged event, too.
-static void event_take(struct reading *self, const struct broker_entry_message *message) {
+static void event_apply(struct reading *self, const struct broker_entry_message *message) {
     struct rt_bytes value = {0}, more = {0};
     struct topic_event event = {0};
     if (message->is_removed ||
@@ -87,15 +87,15 @@ static void event_take(struct reading *self, const struct broker_entry_message *
     topic_event_fini(&event);
 }
 
-static rt_err entry_take(void *context, struct rt_bytes entry) {
+static rt_err entry_apply(void *context, struct rt_bytes entry) {
     struct reading *self = context;
     struct broker_entry_facts facts;
-    if (broker_entry_facts(entry, &facts)) return unreadable(self);
+    if (broker_entry_facts(entry, &facts)) return unreadable_error(self);
     if (facts.is_marker) return RT_OK;
-    if (broker_entry_messages_read(&self->messages, entry)) return unreadable(self);
-    rt_err err = schema_need(self);
+    if (broker_entry_messages_read(&self->messages, entry)) return unreadable_error(self);
+    rt_err err = schema_ensure(self);
     for (uint32_t i = 0; !err && i < self->messages.count; i++)
-        event_take(self, &self->messages.items[i]);
+        event_apply(self, &self->messages.items[i]);
     return err;
 }
 
@@ -117,7 +117,7 @@ static rt_err records_read(struct reading *self, const char *space, bool is_glob
         json_object_set_new(self->scopes[is_global],
                             rt_arena_text(&self->arena, rt_buf_bytes(&full)), policies);
         rt_buf_fini(&full);
-        if (err) return unreadable(self);
+        if (err) return unreadable_error(self);
     }
     return RT_OK;
 }
@@ -126,9 +126,9 @@ rt_err opened_backup_policies(struct opened_backup *backup, const char *space, j
     struct reading self = {
         .backup = backup, .scopes = {json_object(), json_object()}, .schema_version = -2};
     const char *full = rt_arena_print(&self.arena, "persistent://%s/" TOPIC_EVENTS, space);
-    rt_err err = broker_name_parse(rt_bytes_of(full), &self.name) ? unreadable(&self) : RT_OK;
+    rt_err err = broker_name_parse(rt_bytes_of(full), &self.name) ? unreadable_error(&self) : RT_OK;
     if (!err)
-        err = opened_backup_replay(backup, backup_topic_path(&self.name, &self.arena), entry_take,
+        err = opened_backup_replay(backup, backup_topic_path(&self.name, &self.arena), entry_apply,
                                    &self);
     for (int scope = 0; scope < 2 && !err; scope++) err = records_read(&self, space, scope);
     for (int scope = 0; scope < 2 && !err; scope++) {

@@ -55,7 +55,7 @@ static bool name_parse(struct restoring *self, const char *word, struct broker_n
     return !broker_name_parse(rt_bytes_of(kept), name);
 }
 
-static const char *space_of(struct restoring *self, const char *full) {
+static const char *namespace_of(struct restoring *self, const char *full) {
     struct broker_name name;
     return name_parse(self, full, &name) ? rt_arena_text(&self->arena, broker_name_namespace(&name))
                                          : "";
@@ -95,7 +95,7 @@ static void folder_add(struct restoring *self, const char *root, const char *spa
     }
 }
 
-static const struct opened_node *space_node(struct restoring *self, const char *space) {
+static const struct opened_node *namespace_node(struct restoring *self, const char *space) {
     return opened_backup_node(&self->backup,
                               rt_arena_print(&self->arena, "/admin/policies/%s", space));
 }
@@ -104,16 +104,16 @@ static bool name_add(struct restoring *self, const char *word) {
     if (!is_namespace(word)) return topic_add(self, word);
     folder_add(self, "/admin/partitioned-topics", word);
     folder_add(self, BROKER_TOPICS_ROOT, word);
-    return space_node(self, word) != NULL;
+    return namespace_node(self, word) != NULL;
 }
 
 // NAMESPACES
 
 // A new namespace gets the policies of the former one, without its rights and its other clusters.
-static bool space_create(struct restoring *self, const char *source, const char *path) {
+static bool namespace_create(struct restoring *self, const char *source, const char *path) {
     static const char *const dropped[] = {"auth_policies", "replication_clusters",
                                           "allowed_clusters", "bundles", "deleted"};
-    const struct opened_node *node = space_node(self, source);
+    const struct opened_node *node = namespace_node(self, source);
     json_t *policies = NULL, *value;
     const char *key;
     void *next;
@@ -129,14 +129,14 @@ static bool space_create(struct restoring *self, const char *source, const char 
 }
 
 // Returns false after printing an error.
-static bool space_need(struct restoring *self, struct topic_copy *copy) {
-    const char *space = space_of(self, copy->target);
+static bool namespace_ensure(struct restoring *self, struct topic_copy *copy) {
+    const char *space = namespace_of(self, copy->target);
     const char *path = rt_arena_print(&self->arena, "namespaces/%s", space);
     if (!admin_ask(self->session, "GET", path, RT_BYTES(NULL, 0))) return false;
     if (self->session->status != 404) return true;  // a claim repeats any other refusal
     copy->lacks_namespace = copy->is_dry_run;
     if (copy->is_dry_run) return true;
-    if (!space_create(self, space_of(self, copy->source), path)) return false;
+    if (!namespace_create(self, namespace_of(self, copy->source), path)) return false;
     line_print(rt_arena_print(&self->arena,
                               "%s: created with its policies, without its permissions", space));
     return true;
@@ -145,7 +145,7 @@ static bool space_need(struct restoring *self, struct topic_copy *copy) {
 // TOPICS
 
 static rt_err policies_find(struct restoring *self, struct topic_copy *copy) {
-    const char *space = space_of(self, copy->source);
+    const char *space = namespace_of(self, copy->source);
     if (!json_object_get(self->policies, space)) {
         json_t *policies = json_object();
         rt_err err = opened_backup_policies(&self->backup, space, policies);
@@ -186,7 +186,8 @@ static void topic_restore(struct restoring *self, const char *source, const char
                               .is_dry_run = self->options->is_dry_run,
                               .why = {"its namespace is not available"}};
     enum topic_copy_result result = TOPIC_COPY_FAILED;
-    if (space_need(self, &copy) && !policies_find(self, &copy)) result = topic_copy_run(&copy);
+    if (namespace_ensure(self, &copy) && !policies_find(self, &copy))
+        result = topic_copy_run(&copy);
     result_print(self, &copy, result);
     self->counts[result]++;
 }
@@ -221,7 +222,7 @@ static int topics_restore(struct restoring *self) {
 
 // ARGUMENTS
 
-static const char *objection_of(struct restoring *self) {
+static const char *usage_fault_of(struct restoring *self) {
     const struct backup_topics_options *options = self->options;
     uint64_t *at_ms = &self->backup.restore.at_ms;
     struct broker_name name;
@@ -244,7 +245,7 @@ int restore_topics_from_backup(struct admin_session *session,
                              .targets = json_object(),
                              .policies = json_object()};
     struct backup_restore *restore = &self.backup.restore;
-    const char *objection = objection_of(&self);
+    const char *objection = usage_fault_of(&self);
     int status = objection ? CLI_USAGE : CLI_FAILED;
     restore->from = options->from;
     restore->instance = *options->instance ? options->instance : NULL;

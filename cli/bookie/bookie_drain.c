@@ -99,7 +99,7 @@ static void limit_fire(struct rt_timer *timer) {
     rt_latch_open(call->ended);
 }
 
-static void start_run(struct rt_task *task) {
+static void on_start(struct rt_task *task) {
     struct call *call = rt_container_of(task, struct call, start);
     const struct bookie_flags *flags = &call->tool->flags;
     struct rt_loop *loop = call->tool->machine->loops[0];
@@ -141,7 +141,7 @@ static int run_drain(struct bookie_tool *tool) {
     call->tool = tool;
     call->printed = UINT64_MAX;
     call->ended = rt_latch_new();
-    rt_task_init(&call->start, start_run, "drain.start");
+    rt_task_init(&call->start, on_start, "drain.start");
     rt_post(tool->machine->loops[0], &call->start);
     rt_latch_wait(call->ended);
     if (call->err) {

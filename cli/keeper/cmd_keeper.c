@@ -133,7 +133,7 @@ static void pause_now(struct process *p, uint64_t pause_ns) {
 
 // ROUNDS
 
-static enum keeper_progress tier_round(struct keeper_view *view) {
+static enum keeper_progress tier_reconcile(struct keeper_view *view) {
     struct rt_why why = {{0}};
     if (!view->set_name[0]) return KEEPER_IDLE;
     view->is_read = !keeper_view_read(view, &why);
@@ -152,7 +152,7 @@ static enum keeper_progress tier_round(struct keeper_view *view) {
 }
 
 // Counting the ledgers of a drain takes long in a large cluster, so the pause grows with the round.
-static void rounds_run(struct process *p) {
+static void reconcile_loop(struct process *p) {
     const uint64_t pauses_ms[] = {[KEEPER_IDLE] = p->options.interval_ms,
                                   [KEEPER_WAITING] = WAITING_MS,
                                   [KEEPER_ACTIVE] = ACTIVE_MS};
@@ -161,12 +161,12 @@ static void rounds_run(struct process *p) {
     for (;;) {
         uint64_t since_ns = rt_loop_clock(loop);
         struct rt_why why = {{0}};
-        if (!has_token) has_token = !keeper_token_make(&p->api, &p->options, &why);
+        if (!has_token) has_token = !keeper_token_generate(&p->api, &p->options, &why);
         if (!has_token) rt_log_warn(command_name, "no token can be made reason=\"%s\"", why.text);
-        enum keeper_progress metadata = tier_round(&p->metadata);
+        enum keeper_progress metadata = tier_reconcile(&p->metadata);
         p->bookies.awaits_metadata =
             p->metadata.set_name[0] && !p->metadata.is_read && p->metadata.tier.replicas <= 1;
-        enum keeper_progress bookies = tier_round(&p->bookies);
+        enum keeper_progress bookies = tier_reconcile(&p->bookies);
         uint64_t pause_ns = rt_loop_clock(loop) - since_ns;
         uint64_t least_ns = pauses_ms[metadata > bookies ? metadata : bookies] * RT_NS_PER_MS;
         if (pause_ns > INTERVAL_MAX_S * RT_NS_PER_S) pause_ns = INTERVAL_MAX_S * RT_NS_PER_S;
@@ -191,8 +191,8 @@ static rt_err namespace_read(struct process *p, struct rt_why *why) {
     return err ? rt_why_set(why, err, "%s: %s", path, rt_err_text(err)) : RT_OK;
 }
 
-static rt_err parts_open(struct process *p, const struct rt_config_source *source,
-                         struct rt_why *why) {
+static rt_err clients_open(struct process *p, const struct rt_config_source *source,
+                           struct rt_why *why) {
     const struct keeper_options *with = &p->options;
     rt_err err = keeper_api_init(&p->api, p->machine, with->api_server, with->account_dir,
                                  source->environment, why);
@@ -224,7 +224,7 @@ static int serve_with(const struct rt_config_source *source) {
         rt_real_start(p->machine);
         p->signals = (struct rt_signals){.on_stop = on_stop};
         rt_signals_start(&p->signals, p->machine->loops[0]);
-        err = parts_open(p, source, &why);
+        err = clients_open(p, source, &why);
     }
     if (err) {
         fprintf(stderr, "geminga keeper: %s\n", why.text);
@@ -233,7 +233,7 @@ static int serve_with(const struct rt_config_source *source) {
     printf("geminga keeper is running namespace=%s bookies=%s metadata=%s\n", p->options.namespace,
            p->options.bookies, p->options.metadata);
     fflush(stdout);
-    rounds_run(p);
+    reconcile_loop(p);
     return CLI_OK;
 }
 

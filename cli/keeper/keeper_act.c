@@ -8,7 +8,7 @@
 #include "runtime/log.h"
 
 // Shows people what the keeper does: in the log, and at the StatefulSet.
-static void say(struct keeper_view *view, const char *status) {
+static void status_report(struct keeper_view *view, const char *status) {
     struct rt_why why = {{0}};
     if (strcmp(status, view->set.status) == 0) return;
     rt_log_info("keeper", "%s: %s", view->set_name, status);
@@ -77,7 +77,7 @@ static rt_err server_forget(struct keeper_view *view, int server, struct rt_why 
     return err;
 }
 
-static rt_err bookie_stay(struct keeper_view *view, int server, struct rt_why *why) {
+static rt_err leaving_cancel(struct keeper_view *view, int server, struct rt_why *why) {
     struct keeper_drain drain;
     rt_err err = RT_OK;
     if (view->has_bookies && view->bookies[server])
@@ -108,15 +108,15 @@ static rt_err scale_allow(struct keeper_view *view, int replicas, struct rt_why 
     return keeper_set_patch(view, KEEPER_ALLOWED, value, 0, why);
 }
 
-static rt_err step_do(struct keeper_view *view, const struct keeper_step *step,
-                      struct rt_why *why) {
+static rt_err step_execute(struct keeper_view *view, const struct keeper_step *step,
+                           struct rt_why *why) {
     switch (step->action) {
     case KEEPER_REST: return RT_OK;
     case KEEPER_WAIT: return rt_why_set(why, RT_EAGAIN, "%s", step->reason);
     case KEEPER_FREE: return claims_free(view, step->server, why);
     case KEEPER_FORGET: return server_forget(view, step->server, why);
     case KEEPER_FORBID: return keeper_set_patch(view, KEEPER_ALLOWED, "", 0, why);
-    case KEEPER_STAY: return bookie_stay(view, step->server, why);
+    case KEEPER_STAY: return leaving_cancel(view, step->server, why);
     case KEEPER_JOIN: return keeper_member_change(view, step->server, true, why);
     case KEEPER_LEAVE: return server_leave(view, step->server, why);
     case KEEPER_ALLOW: return scale_allow(view, step->replicas, why);
@@ -155,9 +155,9 @@ enum keeper_progress keeper_act(struct keeper_view *view) {
     const struct keeper_step step = keeper_plan(&view->tier);
     struct rt_why why = {{0}};
     char text[KEEPER_STATUS_SIZE];
-    rt_err err = step_do(view, &step, &why);
+    rt_err err = step_execute(view, &step, &why);
     if (err == RT_EAGAIN && step.action == KEEPER_SCALE) return KEEPER_ACTIVE;  // it has changed
     step_print(view, &step, err ? why.text : "", text);
-    say(view, text);
+    status_report(view, text);
     return step.action == KEEPER_REST ? KEEPER_IDLE : err ? KEEPER_WAITING : KEEPER_ACTIVE;
 }

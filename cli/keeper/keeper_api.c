@@ -10,7 +10,7 @@
 
 enum { TOKEN_SIZE = 16384, SILENCE_MS = 15000 };
 
-static const char *variable(const char *const *environment, const char *name) {
+static const char *variable_find(const char *const *environment, const char *name) {
     size_t size = strlen(name);
     for (; *environment; environment++) {
         if (strncmp(*environment, name, size) == 0 && (*environment)[size] == '=')
@@ -21,8 +21,8 @@ static const char *variable(const char *const *environment, const char *name) {
 
 rt_err keeper_api_init(struct keeper_api *api, struct rt_machine *machine, const char *server,
                        const char *folder, const char *const *environment, struct rt_why *why) {
-    const char *host = variable(environment, "KUBERNETES_SERVICE_HOST");
-    const char *port = variable(environment, "KUBERNETES_SERVICE_PORT");
+    const char *host = variable_find(environment, "KUBERNETES_SERVICE_HOST");
+    const char *port = variable_find(environment, "KUBERNETES_SERVICE_PORT");
     bool is_v6 = strchr(host, ':') != NULL;
     if (!server[0] && (!host[0] || !port[0]))
         return rt_why_set(why, RT_EINVAL,
@@ -74,8 +74,8 @@ static rt_err ask(struct keeper_api *api, const struct rt_http_client_request *r
 
 // THE API OF KUBERNETES
 
-static rt_err refusal(int status, const char *method, const char *path, const json_t *answer,
-                      struct rt_why *why) {
+static rt_err status_to_error(int status, const char *method, const char *path,
+                              const json_t *answer, struct rt_why *why) {
     const char *message = json_string_value(json_object_get(answer, "message"));
     rt_err err = status == 404                    ? RT_ENOTFOUND
                  : status == 409                  ? RT_EAGAIN
@@ -110,7 +110,7 @@ rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *p
     rt_buf_fini(&headers);
     rt_buf_fini(&text);
     if (err || status < 300) return err;
-    err = refusal(status, method, path, *answer, why);
+    err = status_to_error(status, method, path, *answer, why);
     json_decref(*answer);
     *answer = NULL;
     return err;

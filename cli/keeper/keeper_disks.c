@@ -42,7 +42,7 @@ static rt_err disk_read(struct keeper_view *view, int bookie, struct keeper_disk
 
 // Whether a change of the number of bookies has been needed for disk_delay_s. A brief need, such as
 // during a compaction, changes nothing.
-static bool is_lasting(struct keeper_view *view, bool is_needed) {
+static bool is_need_sustained(struct keeper_view *view, bool is_needed) {
     uint64_t now = rt_loop_clock(rt_machine_loop(view->api->machine, 0));
     if (!is_needed) view->disks_since_ns = 0;
     if (is_needed && !view->disks_since_ns) view->disks_since_ns = now;
@@ -60,7 +60,7 @@ rt_err keeper_disks_follow(struct keeper_view *view, struct rt_why *why) {
         if (err) return err;
     }
     int needed = keeper_disks_need(&rule, disks, count);
-    if (!is_lasting(view, needed != count)) return RT_OK;
+    if (!is_need_sustained(view, needed != count)) return RT_OK;
     rt_log_info("keeper", "%s: the use of disks asks for another number of bookies from=%d to=%d",
                 view->set_name, count, needed);
     view->disks_since_ns = 0;

@@ -26,7 +26,7 @@ static void call_end(struct call *call, rt_err err) {
     rt_latch_open(call->ended);
 }
 
-static rt_err call_run(struct call *call, struct rt_loop *loop, void (*run)(struct rt_task *task)) {
+static rt_err call_now(struct call *call, struct rt_loop *loop, void (*run)(struct rt_task *task)) {
     call->ended = rt_latch_new();
     rt_task_init(&call->task, run, "keeper.call");
     rt_post(loop, &call->task);
@@ -44,7 +44,7 @@ struct opening {
     struct rt_why *why;
 };
 
-static void open_run(struct rt_task *task) {
+static void open_start(struct rt_task *task) {
     struct opening *opening = rt_container_of(task, struct opening, call.task);
     call_end(&opening->call, ledger_access_open(opening->call.access, opening->loop,
                                                 opening->options, opening->why));
@@ -63,7 +63,7 @@ rt_err keeper_ledgers_open(struct keeper_ledgers *ledgers, struct rt_loop *loop,
                                                   .security = ledgers->security};
     struct opening opening = {
         .call.access = &ledgers->access, .options = &options, .loop = loop, .why = why};
-    return call_run(&opening.call, loop, open_run);
+    return call_now(&opening.call, loop, open_start);
 }
 
 // RECORDS
@@ -78,32 +78,33 @@ struct record_call {
     struct meta_record_op op;
 };
 
-static void record_done(struct meta_record_op *op, rt_err err) {
+static void on_record_done(struct meta_record_op *op, rt_err err) {
     call_end(&rt_container_of(op, struct record_call, op)->call, err);
 }
 
-static void record_run(struct rt_task *task) {
+static void record_start(struct rt_task *task) {
     struct record_call *self = rt_container_of(task, struct record_call, call.task);
     struct meta_records *records = self->call.access->records;
     struct rt_bytes path = rt_bytes_of(self->path);
     switch (self->kind) {
     case RECORD_FOLLOW:
-        return meta_record_follow(records, &self->op, path, self->arena, NULL, record_done);
+        return meta_record_follow(records, &self->op, path, self->arena, NULL, on_record_done);
     case RECORD_LIST:
-        return meta_record_list(records, &self->op, path, self->arena, NULL, record_done);
+        return meta_record_list(records, &self->op, path, self->arena, NULL, on_record_done);
     case RECORD_CREATE:
-        return meta_record_create(records, &self->op, path, self->data, record_done);
+        return meta_record_create(records, &self->op, path, self->data, on_record_done);
     case RECORD_WRITE:
-        return meta_record_write(records, &self->op, path, self->data, self->version, record_done);
+        return meta_record_write(records, &self->op, path, self->data, self->version,
+                                 on_record_done);
     case RECORD_DELETE:
-        return meta_record_delete(records, &self->op, path, self->version, record_done);
+        return meta_record_delete(records, &self->op, path, self->version, on_record_done);
     }
 }
 
 static rt_err record_call(struct keeper_ledgers *ledgers, struct record_call *record,
                           struct rt_why *why) {
     record->call.access = &ledgers->access;
-    rt_err err = call_run(&record->call, ledgers->access.loop, record_run);
+    rt_err err = call_now(&record->call, ledgers->access.loop, record_start);
     return err ? rt_why_set(why, err, "%s: %s", record->path, rt_err_text(err)) : RT_OK;
 }
 
@@ -130,14 +131,14 @@ struct drain_call {
     bool runs;
 };
 
-static void drain_done(struct drain *drain, rt_err err) {
+static void on_drain_done(struct drain *drain, rt_err err) {
     struct drain_call *self = rt_container_of(drain, struct drain_call, drain);
     const struct bookie_registry *registry = drain->access->registry;
     self->runs = bookie_registry_find(registry, rt_bytes_of(drain->bookie)) != NULL;
     call_end(&self->call, err);
 }
 
-static void drain_run(struct rt_task *task) {
+static void drain_begin(struct rt_task *task) {
     drain_start(&rt_container_of(task, struct drain_call, call.task)->drain);
 }
 
@@ -147,8 +148,8 @@ rt_err keeper_drain(struct keeper_ledgers *ledgers, const char *bookie, enum dra
                                         .bookie = bookie,
                                         .action = action,
                                         .racks_min = RACKS_MIN,
-                                        .done = drain_done}};
-    rt_err err = call_run(&self.call, ledgers->access.loop, drain_run);
+                                        .done = on_drain_done}};
+    rt_err err = call_now(&self.call, ledgers->access.loop, drain_begin);
     *drain = (struct keeper_drain){.state = self.drain.state,
                                    .ledgers = self.drain.ledgers,
                                    .runs = self.runs,

@@ -49,7 +49,7 @@ static rt_err first_pods_start(struct keeper_view *view, struct rt_why *why) {
     return keeper_set_patch(view, NULL, NULL, count, why);
 }
 
-rt_err keeper_count_take(struct keeper_view *view, struct rt_why *why) {
+rt_err keeper_count_adopt(struct keeper_view *view, struct rt_why *why) {
     rt_err err = RT_OK;
     if (view->set.is_desired_value_new)
         err = keeper_set_patch(view, KEEPER_WANTED, view->set.desired, 0, why);
@@ -58,8 +58,8 @@ rt_err keeper_count_take(struct keeper_view *view, struct rt_why *why) {
     return err;
 }
 
-rt_err keeper_token_make(struct keeper_api *api, const struct keeper_options *options,
-                         struct rt_why *why) {
+rt_err keeper_token_generate(struct keeper_api *api, const struct keeper_options *options,
+                             struct rt_why *why) {
     char token[TOKEN_WORDS * 16 + 1];
     unsigned long long words[TOKEN_WORDS];
     json_t *kept;

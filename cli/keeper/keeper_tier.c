@@ -17,8 +17,8 @@ static rt_err get(struct keeper_view *view, const char *path, json_t **object, s
     return keeper_api_call(view->api, "GET", path, NULL, object, why);
 }
 
-static rt_err list(struct keeper_view *view, const char *kind, const char *selector, json_t **items,
-                   struct rt_why *why) {
+static rt_err objects_list(struct keeper_view *view, const char *kind, const char *selector,
+                           json_t **items, struct rt_why *why) {
     char path[KEEPER_PATH_SIZE];
     snprintf(path, sizeof(path), "/api/v1/namespaces/%s/%s?labelSelector=%s",
              view->options->namespace, kind, selector);
@@ -37,9 +37,10 @@ static rt_err objects_read(struct keeper_view *view, struct rt_why *why) {
     json_decref(view->sizes);
     view->sizes = err ? NULL : keeper_sizes_read(set);
     json_decref(set);
-    if (!err) err = keeper_count_take(view, why);
-    if (!err) err = list(view, "pods", view->set.selector, &view->pods, why);
-    if (!err) err = list(view, "persistentvolumeclaims", view->set.selector, &view->claims, why);
+    if (!err) err = keeper_count_adopt(view, why);
+    if (!err) err = objects_list(view, "pods", view->set.selector, &view->pods, why);
+    if (!err)
+        err = objects_list(view, "persistentvolumeclaims", view->set.selector, &view->claims, why);
     if (err) return err;
     keeper_disks_apply(view);
     bool is_whole = keeper_pods_read(view->pods, &view->set, &view->tier) &&
@@ -49,7 +50,7 @@ static rt_err objects_read(struct keeper_view *view, struct rt_why *why) {
 
 // BOOKIES
 
-static void cookie_take(struct keeper_view *view, struct rt_bytes cookie) {
+static void cookie_record(struct keeper_view *view, struct rt_bytes cookie) {
     const char *id = rt_arena_text(&view->arena, cookie);
     int number = keeper_bookie_number(&view->set, view->options->namespace, id);
     if (number == KEEPER_NONE) return;
@@ -91,7 +92,7 @@ static rt_err bookies_read(struct keeper_view *view, struct rt_why *why) {
     rt_arena_clear(&view->arena);
     memset(view->bookies, 0, sizeof(view->bookies));
     rt_err err = keeper_cookies(view->ledgers, &view->arena, &cookies, &count, why);
-    for (size_t i = 0; i < count && !err; i++) cookie_take(view, cookies[i]);
+    for (size_t i = 0; i < count && !err; i++) cookie_record(view, cookies[i]);
     if (!err) err = drain_read(view, why);
     return err ? err : removed_read(view, why);
 }
@@ -203,9 +204,9 @@ static bool is_placed(const struct keeper_view *view, const json_t *pod, server_
            name_of(view, keeper_text(pod, "metadata", "name", NULL), name);
 }
 
-static rt_err racks_write(struct keeper_view *view, const json_t *list, server_name_fn *name_of,
-                          uint32_t *written, struct rt_why *why) {
-    const json_t *pods = json_object_get(list, "items");
+static rt_err racks_write(struct keeper_view *view, const json_t *objects_list,
+                          server_name_fn *name_of, uint32_t *written, struct rt_why *why) {
+    const json_t *pods = json_object_get(objects_list, "items");
     char name[KEEPER_PATH_SIZE], zone[KEEPER_NODE_SIZE];
     uint32_t sum = 1;
     rt_err err = RT_OK;
@@ -230,7 +231,7 @@ rt_err keeper_racks_write(struct keeper_view *view, struct rt_why *why) {
     json_t *brokers = NULL;
     rt_err err = racks_write(view, view->pods, bookie_name, &view->racks_written, why);
     if (err || !view->options->broker_pods[0]) return err;
-    err = list(view, "pods", view->options->broker_pods, &brokers, why);
+    err = objects_list(view, "pods", view->options->broker_pods, &brokers, why);
     if (!err) err = racks_write(view, brokers, broker_name, &view->broker_racks_written, why);
     json_decref(brokers);
     return err;

@@ -64,10 +64,10 @@ rt_err keeper_set_patch(struct keeper_view *view, const char *annotation, const 
 // Makes the keeper an owner of spec.replicas. The number then stays if Helm leaves the field out.
 rt_err keeper_replicas_own(struct keeper_view *view, struct rt_why *why);
 // Takes charge of the number of pods, which the chart may leave out. It needs only the StatefulSet.
-rt_err keeper_count_take(struct keeper_view *view, struct rt_why *why);
+rt_err keeper_count_adopt(struct keeper_view *view, struct rt_why *why);
 // Makes the token for the metadata servers if its secret has none.
-rt_err keeper_token_make(struct keeper_api *api, const struct keeper_options *options,
-                         struct rt_why *why);
+rt_err keeper_token_generate(struct keeper_api *api, const struct keeper_options *options,
+                             struct rt_why *why);
 
 // Sets an annotation of the StatefulSet.
 rt_err keeper_number_patch(struct keeper_view *view, const char *annotation, int number,

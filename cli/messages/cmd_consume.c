@@ -254,7 +254,7 @@ static bool output_is_whole(struct consume *consume) {
     return false;
 }
 
-static void finish(struct consume *consume, int status) {
+static void consume_close(struct consume *consume, int status) {
     if (consume->is_closing) return;
     consume->is_closing = true;
     consume->status = status;
@@ -274,13 +274,13 @@ static void on_txn_ended(struct pulsar_txn *txn, bool has_ended) {
 
 // Asks again after a pause, since the announced message may be delayed or held back. A message that
 // arrives ends the pause.
-static void more_known(struct client_more *more, client_result result, bool has_more) {
+static void on_has_more(struct client_more *more, client_result result, bool has_more) {
     // Polled because the broker does not report that a promised message will not come.
     enum { MORE_POLL_MS = 20 };
     struct consume *consume = rt_container_of(more, struct consume, more);
     consume->is_asking = false;
     if (consume->is_closing) return;
-    if (!result && !has_more) return finish(consume, CLI_OK);
+    if (!result && !has_more) return consume_close(consume, CLI_OK);
     if (!rt_timer_is_armed(&consume->pace))
         rt_timer_after(&consume->pace, MORE_POLL_MS * RT_NS_PER_MS);
 }
@@ -297,7 +297,7 @@ static void message_show(struct consume *consume, const struct client_message *m
 
 // Whether it is too early for the next message under --rate. Counts from the last message, so that
 // a pause is not followed by a burst.
-static bool is_early(struct consume *consume) {
+static bool pace_wait(struct consume *consume) {
     uint64_t now = rt_loop_now(consume->run.loop);
     if (consume->rate <= 0) return false;
     if (now < consume->started_ns) {
@@ -308,13 +308,13 @@ static bool is_early(struct consume *consume) {
     return false;
 }
 
-static void take_more(struct consume *consume) {
+static void receive_more(struct consume *consume) {
     uint64_t wanted = (uint64_t)consume->config->count;
     if (consume->config->transaction_ms && !consume->txn.txn) return;  // on_txn_begun calls again
     if (consume->is_seeking) return;                                   // on_sought calls again
     for (unsigned skipped = 0; !consume->is_closing;) {
-        if (wanted && consume->taken == wanted) return finish(consume, CLI_OK);
-        if (is_early(consume)) return;
+        if (wanted && consume->taken == wanted) return consume_close(consume, CLI_OK);
+        if (pace_wait(consume)) return;
         const struct client_message *message = client_consumer_take(consume->consumer);
         if (!message) break;
         if (!message_is_chosen(&consume->choice, message)) {
@@ -325,64 +325,64 @@ static void take_more(struct consume *consume) {
         message_show(consume, message);
         bool is_due = consume->unflushed_count == UNFLUSHED_MAX || consume->rate > 0;
         if ((is_due || ferror(stdout)) && !output_flush(consume))
-            return finish(consume, CLI_FAILED);
+            return consume_close(consume, CLI_FAILED);
     }
     if (consume->is_closing) return;
     consume->started_ns = 0;
-    if (!output_flush(consume)) return finish(consume, CLI_FAILED);
+    if (!output_flush(consume)) return consume_close(consume, CLI_FAILED);
     if (!consume->config->stops_at_end || consume->is_asking) return;
     consume->is_asking = true;
     client_consumer_has_more(consume->consumer, &consume->more);
 }
 
 static void pace_fire(struct rt_timer *timer) {
-    take_more(rt_container_of(timer, struct consume, pace));
+    receive_more(rt_container_of(timer, struct consume, pace));
 }
 
 static void on_arrived(struct client_consumer_owner *owner) {
-    take_more(rt_container_of(owner, struct consume, owner));
+    receive_more(rt_container_of(owner, struct consume, owner));
 }
 
 static void on_sought(struct client_call *call, client_result result, const char *why) {
     struct consume *consume = rt_container_of(call, struct consume, seek);
     consume->is_seeking = false;
     if (consume->is_closing) return;
-    if (!result) return take_more(consume);
+    if (!result) return receive_more(consume);
     pulsar_complain(consume->name, "%s: %s", client_result_name(result), why);
-    finish(consume, CLI_FAILED);
+    consume_close(consume, CLI_FAILED);
 }
 
 static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
     struct consume *consume = rt_container_of(owner, struct consume, owner);
     if (result) {
         pulsar_run_explain(&consume->run, result, why);
-        return finish(consume, CLI_FAILED);
+        return consume_close(consume, CLI_FAILED);
     }
     if (consume->is_seeking)
         client_consumer_seek_time(consume->consumer, consume->start_ms, &consume->seek);
     else if (consume->config->transaction_ms)
         pulsar_txn_begin(&consume->txn, consume->run.client, consume->config->transaction_ms);
     else if (consume->config->stops_at_end)
-        take_more(consume);
+        receive_more(consume);
 }
 
 static void on_txn_begun(struct pulsar_txn *txn, bool has_begun) {
     struct consume *consume = rt_container_of(txn, struct consume, txn);
     if (has_begun)
-        take_more(consume);
+        receive_more(consume);
     else
-        finish(consume, CLI_FAILED);
+        consume_close(consume, CLI_FAILED);
 }
 
 static void on_ended(struct client_consumer_owner *owner, client_result result, const char *why) {
     struct consume *consume = rt_container_of(owner, struct consume, owner);
     pulsar_complain(consume->name, "%s: %s", client_result_name(result), why);
-    finish(consume, CLI_FAILED);
+    consume_close(consume, CLI_FAILED);
 }
 
 // RUNNING
 
-static void closed_run(struct rt_task *task) {
+static void on_closed(struct rt_task *task) {
     struct consume *consume = rt_container_of(task, struct consume, closed);
     fprintf(stderr, "%llu messages successfully %s\n", (unsigned long long)consume->taken,
             consume->is_reader ? "read" : "consumed");
@@ -449,11 +449,11 @@ static void on_start(struct pulsar_run *run) {
     }
     consume->owner = (struct client_consumer_owner){
         .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
-    consume->more.done = more_known;
+    consume->more.done = on_has_more;
     consume->seek.done = on_sought;
     consume->txn =
         (struct pulsar_txn){.command = "consume", .begun = on_txn_begun, .ended = on_txn_ended};
-    rt_task_init(&consume->closed, closed_run, "consume closed");
+    rt_task_init(&consume->closed, on_closed, "consume closed");
     rt_timer_init(&consume->pace, run->loop, pace_fire, "consume pace");
     consume->consumer = client_consumer_open(run->client, &options, &consume->owner);
 }
@@ -461,7 +461,7 @@ static void on_start(struct pulsar_run *run) {
 static void on_stop(struct pulsar_run *run) {
     struct consume *consume = rt_container_of(run, struct consume, run);
     bool is_endless = consume->config->count == 0 && !consume->config->stops_at_end;
-    finish(consume, is_endless ? CLI_OK : CLI_FAILED);
+    consume_close(consume, is_endless ? CLI_OK : CLI_FAILED);
 }
 
 static void queue_export_warn(const struct consume *consume) {
@@ -494,7 +494,7 @@ static int consume_run(struct consume *consume) {
     return pulsar_run(&consume->run, consume->name, &config->access);
 }
 
-static int run_any(const struct cli_call *call, bool is_reader, struct own_flags own) {
+static int consume_or_read(const struct cli_call *call, bool is_reader, struct own_flags own) {
     struct consume_config config = {.count = 0};
     struct consume consume = {.config = &config,
                               .choice.offset = -1,
@@ -519,7 +519,7 @@ static int run_any(const struct cli_call *call, bool is_reader, struct own_flags
 }
 
 static int run_consume(const struct cli_call *call) {
-    return run_any(
+    return consume_or_read(
         call, false,
         (struct own_flags){.shorts = consume_shorts,
                            .short_count = sizeof(consume_shorts) / sizeof(consume_shorts[0])});
@@ -528,9 +528,9 @@ static int run_consume(const struct cli_call *call) {
 static int run_read(const struct cli_call *call) {
     const struct rt_option *first = rt_config_option(&read_table, "since"),
                            *last = rt_config_option(&read_table, "offset");
-    return run_any(call, true,
-                   (struct own_flags){first, (size_t)(last - first) + 1, read_shorts,
-                                      sizeof(read_shorts) / sizeof(read_shorts[0])});
+    return consume_or_read(call, true,
+                           (struct own_flags){first, (size_t)(last - first) + 1, read_shorts,
+                                              sizeof(read_shorts) / sizeof(read_shorts[0])});
 }
 
 const struct cli_command cli_command_consume = {

@@ -226,7 +226,7 @@ static bool bodies_load(struct produce *produce) {
 
 // SENDING
 
-static void finish(struct produce *produce) {
+static void produce_close(struct produce *produce) {
     if (produce->is_closing) return;
     produce->is_closing = true;
     rt_timer_cancel(&produce->pace);
@@ -244,7 +244,7 @@ static void on_txn_ended(struct pulsar_txn *txn, bool has_ended) {
 
 static void send_more(struct produce *produce);
 
-static void sent(struct client_send *send, client_result result, const struct client_id *id) {
+static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
     struct produce_send *self = rt_container_of(send, struct produce_send, send);
     struct produce *produce = self->produce;
     (void)id;
@@ -257,14 +257,14 @@ static void sent(struct client_send *send, client_result result, const struct cl
                         client_result_text(result));
     }
     if (result || produce->ended == (produce->is_stopped ? produce->sent : produce->total))
-        finish(produce);
+        produce_close(produce);
 }
 
 // Stops sending, but waits for the results of earlier messages: they may be stored, and belong in
 // the count.
 static void sending_stop(struct produce *produce) {
     produce->is_stopped = true;
-    if (produce->ended == produce->sent) finish(produce);
+    if (produce->ended == produce->sent) produce_close(produce);
 }
 
 // Returns false after printing an error.
@@ -295,7 +295,7 @@ static bool send_one(struct produce *produce) {
     }
     struct produce_send *send = RT_NEW(struct produce_send);
     send->produce = produce;
-    client_result result = client_producer_send(produce->producer, &payload, &send->send, sent);
+    client_result result = client_producer_send(produce->producer, &payload, &send->send, on_sent);
     if (!result) {
         produce->sent++;
         produce->next_json = NULL;
@@ -328,7 +328,7 @@ static void pace_fire(struct rt_timer *timer) {
     send_more(rt_container_of(timer, struct produce, pace));
 }
 
-static void on_room(struct client_producer_owner *owner) {
+static void on_capacity(struct client_producer_owner *owner) {
     send_more(rt_container_of(owner, struct produce, owner));
 }
 
@@ -359,11 +359,11 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     if (result) {
         produce->failure = result;
         pulsar_run_explain(&produce->run, result, why);
-        return finish(produce);
+        return produce_close(produce);
     }
     if (!partitioning_choose(produce)) {
         produce->failure = CLIENT_INVALID;
-        return finish(produce);
+        return produce_close(produce);
     }
     if (client_producer_is_unretained(produce->producer))
         pulsar_complain("produce",
@@ -381,10 +381,10 @@ static void on_txn_begun(struct pulsar_txn *txn, bool has_begun) {
     struct produce *produce = rt_container_of(txn, struct produce, txn);
     if (has_begun) return send_more(produce);
     produce->failure = CLIENT_INVALID;
-    finish(produce);
+    produce_close(produce);
 }
 
-static void closed_run(struct rt_task *task) {
+static void on_closed(struct rt_task *task) {
     struct produce *produce = rt_container_of(task, struct produce, closed);
     if (produce->is_lost) produce->stored = 0;
     bool is_done = produce->stored == produce->total;
@@ -408,16 +408,16 @@ static void on_start(struct pulsar_run *run) {
         .batch_by_key = config->json,
         .chunking = config->chunking,
         .schema = produce->has_schema ? &produce->schema : NULL};
-    produce->owner = (struct client_producer_owner){.opened = on_opened, .has_room = on_room};
+    produce->owner = (struct client_producer_owner){.opened = on_opened, .has_room = on_capacity};
     produce->txn =
         (struct pulsar_txn){.command = "produce", .begun = on_txn_begun, .ended = on_txn_ended};
-    rt_task_init(&produce->closed, closed_run, "produce closed");
+    rt_task_init(&produce->closed, on_closed, "produce closed");
     rt_timer_init(&produce->pace, run->loop, pace_fire, "produce pace");
     produce->producer = client_producer_open(run->client, &producing, &produce->owner);
 }
 
 static void on_stop(struct pulsar_run *run) {
-    finish(rt_container_of(run, struct produce, run));
+    produce_close(rt_container_of(run, struct produce, run));
 }
 
 // STARTING
@@ -488,7 +488,7 @@ static void values_join(const struct cli_call *call, struct pulsar_short flag, c
     *option = rt_strdup(joined);
 }
 
-static int nothing_to_send(void) {
+static int no_input_report(void) {
     pulsar_complain("produce",
                     "nothing to send: give --messages (-m), --files (-f), or lines on stdin");
     return CLI_USAGE;
@@ -502,7 +502,7 @@ static int produce_run(struct produce *produce) {
         pulsar_complain("produce", "--rate '%s' is not a number", config->rate);
         return CLI_USAGE;
     }
-    if (!produce->text_count && !config->files[0]) return nothing_to_send();
+    if (!produce->text_count && !config->files[0]) return no_input_report();
     if (config->json && (produce->text_count || config->key[0] || config->properties[0])) {
         pulsar_complain("produce",
                         "--json takes content, key and properties from --files (-f); "
@@ -525,7 +525,7 @@ static int produce_run(struct produce *produce) {
     if (!bodies_load(produce)) return CLI_FAILED;
     produce->total = (uint64_t)config->times *
                      (config->json ? produce->json_files.message_count : produce->body_count);
-    if (!produce->total && produce->defaults_to_stdin) return nothing_to_send();
+    if (!produce->total && produce->defaults_to_stdin) return no_input_report();
     if (!produce->total) {
         printf("0 messages successfully produced\n");
         return CLI_OK;

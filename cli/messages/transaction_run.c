@@ -2,7 +2,7 @@
 
 #include "cli/shared/pulsar_run.h"
 
-static void end(struct pulsar_txn *self) {
+static void end_send(struct pulsar_txn *self) {
     if (self->commits)
         client_txn_commit(self->txn, &self->ending);
     else
@@ -19,7 +19,7 @@ static void on_begun(struct client_txn_beginning *beginning, client_result resul
                         client_result_name(result), why);
     if (!self->is_over) return self->begun(self, !result);
     if (result) return self->ended(self, false);
-    end(self);
+    end_send(self);
 }
 
 static void on_ended(struct client_call *call, client_result result, const char *why) {
@@ -41,5 +41,5 @@ void pulsar_txn_begin(struct pulsar_txn *self, struct client *client, uint64_t t
 void pulsar_txn_end(struct pulsar_txn *self, bool commits) {
     self->is_over = true;
     self->commits = commits && !self->is_beginning;
-    if (!self->is_beginning) end(self);
+    if (!self->is_beginning) end_send(self);
 }

@@ -57,7 +57,7 @@ static int plan_show(struct plan *plan, bool as_json) {
     plan_read_metadata(plan);
     plan_check_files(plan);
     plan_check_settings(plan);
-    plan_make_steps(plan);
+    plan_build_steps(plan);
     if (as_json) {
         json_t *all = plan_json(plan);
         admin_value_print(all);

@@ -56,6 +56,6 @@ void plan_read_metadata(struct plan *plan);
 // Leaves threads running and signals blocked, so the process has to end with quick_exit.
 void plan_check_files(struct plan *plan);
 void plan_check_settings(struct plan *plan);
-void plan_make_steps(struct plan *plan);
+void plan_build_steps(struct plan *plan);
 
 #endif

@@ -9,7 +9,7 @@
 static const char subject[] = "running broker";
 
 // A broker without a worker answers 409, or 404.
-static void workers_ask(struct plan *plan, struct admin_session *session) {
+static void workers_query(struct plan *plan, struct admin_session *session) {
     size_t i;
     const json_t *worker;
     json_t *workers = admin_get(session, "worker/cluster", false);
@@ -32,7 +32,7 @@ bool plan_ask_broker(struct plan *plan, struct admin_session *session) {
     if (!plan->settings)
         plan_add_finding(plan, PLAN_UNCHECKED, subject, "Use the credentials of a superuser.",
                          "its settings cannot be read (status %d)", session->status);
-    workers_ask(plan, session);
+    workers_query(plan, session);
     return true;
 }
 

@@ -118,7 +118,7 @@ static bool scalable_visit(struct plan_tree *tree, const char *path, unsigned de
     return depth < 3;
 }
 
-static void way_back_report(struct plan *plan, const struct topic_tallies *tallies) {
+static void rollback_report(struct plan *plan, const struct topic_tallies *tallies) {
     if (tallies->paged.count)
         plan_add_finding(plan, json_array_size(plan->brokers) ? PLAN_OBSTACLE : PLAN_NOTE, "topics",
                          "Keep them on Geminga's brokers, or shorten their retention until their "
@@ -146,7 +146,7 @@ static void topics_check(struct plan_tree *tree) {
                  "with another driver meanwhile.");
     tally_report(tree->plan, &tallies.damaged, "topics", "whose record cannot be decoded",
                  "See whether Apache's brokers can load them.");
-    way_back_report(tree->plan, &tallies);
+    rollback_report(tree->plan, &tallies);
     tally_report(tree->plan, &scalable, "topics", "scalable ones of Pulsar 5",
                  "Move their clients to partitioned topics, and delete them.");
 }
@@ -244,7 +244,7 @@ static rt_err config_load(struct plan *plan, struct broker_config *config, struc
     if (err)
         return rt_why_set(why, err,
                           "the broker's addresses or the variables of this command are refused");
-    return cli_broker_stores_settle(config, why);
+    return cli_broker_stores_resolve(config, why);
 }
 
 static const char *text_keep(struct plan *plan, const char *text) {

@@ -116,7 +116,7 @@ static void ensemble_steps_add(struct plan *plan, const char *what, const char *
     command_add(commands, "geminga meta --config %s", file);
 }
 
-void plan_make_steps(struct plan *plan) {
+void plan_build_steps(struct plan *plan) {
     if (!plan_is_clear(plan))
         step_add(plan, "Settle what is in the way or was not checked, and run this command again.");
     worker_steps_add(plan);

@@ -97,8 +97,8 @@ static const char *version_path(struct copy *self, const json_t *subject, const 
                           (int)json_integer_value(number));
 }
 
-static int with_registry(struct copy *self, struct admin_access access,
-                         bool (*run)(struct copy *self)) {
+static int registry_session_run(struct copy *self, struct admin_access access,
+                                bool (*run)(struct copy *self)) {
     char none[] = "";
     access.auth_plugin = access.auth_params = access.cert_file = access.key_file = none;
     access.verify_host = true;
@@ -285,10 +285,11 @@ static int run_schemas(const struct cli_call *call) {
         pulsar_complain(command_name, "--from and --to are each one URL, such as http://host:8081");
         status = CLI_USAGE;
     }
-    if (!status) status = with_registry(&self, config.from, source_read);
+    if (!status) status = registry_session_run(&self, config.from, source_read);
     const size_t count = json_object_size(self.versions);
-    if (!status) status = with_registry(&self, config.to, target_write);
-    if (!status && !config.keeps_importing) status = with_registry(&self, config.to, import_end);
+    if (!status) status = registry_session_run(&self, config.to, target_write);
+    if (!status && !config.keeps_importing)
+        status = registry_session_run(&self, config.to, import_end);
     if (!status)
         printf("Copied %zu versions with their ids, %zu of them soft-deleted. The mode is %s.\n",
                count, json_array_size(self.deleted),

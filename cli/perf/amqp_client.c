@@ -71,7 +71,7 @@ static void login_send(struct perf_amqp_client *client) {
 
 // RECEIVING
 
-static void tune_take(struct perf_amqp_client *client, const struct proto_amqp_method *tune) {
+static void on_tune(struct perf_amqp_client *client, const struct proto_amqp_method *tune) {
     if (tune->frame_max >= PROTO_AMQP_FRAME_MIN && tune->frame_max < FRAME_MAX)
         client->frame_max = tune->frame_max;
     PERF_AMQP_SEND(client, .id = PROTO_AMQP_CONNECTION_TUNE_OK, .channel_max = CHANNEL,
@@ -80,13 +80,13 @@ static void tune_take(struct perf_amqp_client *client, const struct proto_amqp_m
                    .vhost = rt_bytes_of(client->run->config.vhost));
 }
 
-static void method_take(struct perf_amqp_client *client, const struct proto_amqp_method *method) {
+static void method_handle(struct perf_amqp_client *client, const struct proto_amqp_method *method) {
     struct perf_amqp_run *run = client->run;
     if (method->id == PROTO_AMQP_CONNECTION_CLOSE_OK) return rt_conn_close(&client->conn, RT_OK);
     if (run->is_closing) return;
     switch (method->id) {
     case PROTO_AMQP_CONNECTION_START: return login_send(client);
-    case PROTO_AMQP_CONNECTION_TUNE: return tune_take(client, method);
+    case PROTO_AMQP_CONNECTION_TUNE: return on_tune(client, method);
     case PROTO_AMQP_CONNECTION_OPEN_OK:
         client->is_open = true;
         return PERF_AMQP_SEND(client, .id = PROTO_AMQP_CHANNEL_OPEN);
@@ -101,7 +101,8 @@ static void method_take(struct perf_amqp_client *client, const struct proto_amqp
     fail(client, "got an unexpected method", proto_amqp_method_name(method->id));
 }
 
-static rt_err content_take(struct perf_amqp_client *client, const struct proto_amqp_frame *frame) {
+static rt_err content_handle(struct perf_amqp_client *client,
+                             const struct proto_amqp_frame *frame) {
     if (frame->type == PROTO_AMQP_FRAME_HEADER) {
         struct proto_amqp_content_header header;
         rt_err err = proto_amqp_content_header_decode(frame->payload, &header);
@@ -120,27 +121,27 @@ static rt_err content_take(struct perf_amqp_client *client, const struct proto_a
     return RT_OK;
 }
 
-static rt_err frame_take(struct perf_amqp_client *client, struct rt_bytes bytes) {
+static rt_err frame_handle(struct perf_amqp_client *client, struct rt_bytes bytes) {
     struct proto_amqp_frame frame;
     struct proto_amqp_method method;
     rt_err err = proto_amqp_frame_decode(bytes, &frame);
     if (err || frame.type == PROTO_AMQP_FRAME_HEARTBEAT) return err;
-    if (frame.type != PROTO_AMQP_FRAME_METHOD) return content_take(client, &frame);
+    if (frame.type != PROTO_AMQP_FRAME_METHOD) return content_handle(client, &frame);
     err = proto_amqp_method_decode(frame.payload, &method);
-    if (!err) method_take(client, &method);
+    if (!err) method_handle(client, &method);
     return err;
 }
 
-static void note_progress(struct rt_conn *conn) {
+static void progress_record(struct rt_conn *conn) {
     struct perf_amqp_run *run = client_of(conn)->run;
     run->progress_ns = rt_loop_now(run->load.loop);
     rt_flush_later(run->load.loop, &run->advance);
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
-    rt_err err = frame_take(client_of(conn), rt_frame_bytes(frame, 0, frame->size));
+    rt_err err = frame_handle(client_of(conn), rt_frame_bytes(frame, 0, frame->size));
     if (err) return fail(client_of(conn), "got no valid frame", rt_err_text(err));
-    note_progress(conn);
+    progress_record(conn);
 }
 
 // CONNECTING AND LEAVING
@@ -160,7 +161,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     client->run->events->gone(client);
 }
 
-static rt_err measure(struct rt_conn *conn, struct rt_bytes have, size_t *size) {
+static rt_err frame_measure(struct rt_conn *conn, struct rt_bytes have, size_t *size) {
     (void)conn;
     *size = proto_amqp_frame_measure(have);
     return RT_OK;
@@ -171,11 +172,11 @@ void perf_amqp_client_open(struct perf_amqp_client *client) {
                                                  .on_open = on_open,
                                                  .on_secure = protocol_header_send,
                                                  .on_frame = on_frame,
-                                                 .on_drained = note_progress,
+                                                 .on_drained = progress_record,
                                                  .on_closed = on_closed};
     // The run has its own time limit.
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
-                                                     .measure = measure,
+                                                     .measure = frame_measure,
                                                      .out_high_bytes = OUTPUT_HIGH_BYTES,
                                                      .open_timeout_ms = RT_NO_TIMEOUT,
                                                      .frame_timeout_ms = RT_NO_TIMEOUT,

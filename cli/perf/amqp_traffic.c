@@ -81,7 +81,8 @@ static void publish_due(struct perf_amqp_run *run) {
 }
 
 // Confirms may come in any order. Returns false if no publish awaits this one.
-static bool confirm_take(struct perf_amqp_client *client, const struct proto_amqp_method *confirm) {
+static bool confirm_apply(struct perf_amqp_client *client,
+                          const struct proto_amqp_method *confirm) {
     struct perf_amqp_run *run = client->run;
     struct worker *worker = worker_of(client);
     uint64_t last = confirm->delivery_tag;
@@ -106,15 +107,15 @@ static bool confirm_take(struct perf_amqp_client *client, const struct proto_amq
 
 // CONSUMING
 
-static bool may_take(const struct perf_amqp_client *client) {
+static bool may_consume(const struct perf_amqp_client *client) {
     if (!client->run->config.publishers) return !client->run->is_stopping;
     return worker_of(client)->queue->ahead > 0;
 }
 
-static void held_take(struct perf_amqp_client *client) {
+static void held_consume(struct perf_amqp_client *client) {
     struct perf_amqp_run *run = client->run;
     struct worker *worker = worker_of(client);
-    for (; worker->held && may_take(client); worker->held--) {
+    for (; worker->held && may_consume(client); worker->held--) {
         worker->taken++;
         worker->queue->ahead--;
         run->received.last_ns = rt_loop_now(run->load.loop);
@@ -137,7 +138,7 @@ static void on_message(struct perf_amqp_client *client) {
         rt_histogram_record(&run->received.latency, rt_loop_now(run->load.loop) - stamp->sent_ns);
     }
     worker_of(client)->held++;
-    held_take(client);
+    held_consume(client);
 }
 
 static void acks_send(struct perf_amqp_client *client) {
@@ -176,7 +177,7 @@ static bool on_method(struct perf_amqp_client *client, const struct proto_amqp_m
     case PROTO_AMQP_CONFIRM_SELECT_OK:
     case PROTO_AMQP_BASIC_QOS_OK: perf_amqp_count_ready(client); return true;
     case PROTO_AMQP_BASIC_ACK:
-    case PROTO_AMQP_BASIC_NACK: return confirm_take(client, method);
+    case PROTO_AMQP_BASIC_NACK: return confirm_apply(client, method);
     default: return method->id == PROTO_AMQP_BASIC_CONSUME_OK;
     }
 }
@@ -189,7 +190,7 @@ static void on_begin(struct perf_amqp_client *client) {
 static void on_advance(struct perf_amqp_run *run) {
     publish_due(run);
     for (int64_t i = run->config.publishers; i < run->client_count; i++) {
-        held_take(&run->clients[i]);
+        held_consume(&run->clients[i]);
         acks_send(&run->clients[i]);
     }
 }

@@ -79,7 +79,7 @@ void canary_brokers_fini(struct canary *canary);
 struct canary_broker *canary_broker_unknown(const struct canary *canary);
 struct canary_broker *canary_broker_find(const struct canary *canary, struct rt_bytes id);
 // Marks the broker as listed, and adds it if it is new.
-void canary_broker_list(struct canary *canary, const char *id);
+void canary_broker_mark_listed(struct canary *canary, const char *id);
 // Removes the brokers that were not marked since the last call. Returns the number of the others.
 unsigned canary_brokers_sweep(struct canary *canary);
 unsigned canary_broker_probes(const struct canary *canary, const struct canary_broker *broker);

@@ -59,7 +59,7 @@ struct canary_broker *canary_broker_find(const struct canary *canary, struct rt_
     return NULL;
 }
 
-void canary_broker_list(struct canary *canary, const char *id) {
+void canary_broker_mark_listed(struct canary *canary, const char *id) {
     struct canary_broker *broker = canary_broker_find(canary, rt_bytes_of(id));
     (broker ? broker : broker_add(canary, id))->is_listed = true;
 }

@@ -25,7 +25,7 @@ typedef void answered_fn(struct canary_checks *self, int status, const char *bod
 
 // REQUESTS
 
-static void failure_note(struct canary_checks *self, const char *why) {
+static void failure_report(struct canary_checks *self, const char *why) {
     self->has_failed = true;
     pulsar_complain(self->canary->run.command, "%s %s: %s", self->method,
                     (const char *)self->target.data, why);
@@ -39,7 +39,7 @@ static bool is_success(struct canary_checks *self, int status, const char *body)
     bool is_denied = status == 401 || status == 403;
     snprintf(text, sizeof(text), "status %d: %.250s%s", status, body,
              is_denied ? "; the canary needs a superuser (--user or --token)" : "");
-    failure_note(self, text);
+    failure_report(self, text);
     if (is_denied && !self->has_succeeded) {
         self->canary->status = CLI_FAILED;
         pulsar_run_stop(&self->canary->run);
@@ -53,7 +53,7 @@ static void on_response(struct rt_http_client *http, rt_err err) {
     struct rt_http_response response = http->response;
     self->is_asking = false;
     if (err && !canary->run.is_stopping) {
-        failure_note(self, http_err_text(err));
+        failure_report(self, http_err_text(err));
         self->first_host++;
     }
     if (!canary->run.is_stopping)
@@ -89,13 +89,13 @@ static void request_send(struct canary_checks *self, bool has_credentials) {
 static void on_credentials(struct client_credentials_request *request, rt_err err) {
     struct canary_checks *self = rt_container_of(request, struct canary_checks, credentials);
     if (!err) return request_send(self, true);
-    failure_note(self, request->why);
+    failure_report(self, request->why);
     self->answered(self, 0, "");
 }
 
 RT_PRINTF(5, 6)
-static void ask(struct canary_checks *self, answered_fn *answered, const char *method,
-                const char *body, const char *format, ...) {
+static void request_start(struct canary_checks *self, answered_fn *answered, const char *method,
+                          const char *body, const char *format, ...) {
     struct client_credentials *credentials = client_credentials_of(self->canary->run.client);
     char target[TARGET_SIZE];
     va_list arguments;
@@ -111,10 +111,10 @@ static void ask(struct canary_checks *self, answered_fn *answered, const char *m
     request_send(self, false);
 }
 
-static void look_up(struct canary_checks *self, answered_fn *answered, unsigned number,
-                    const char *suffix) {
-    ask(self, answered, "GET", "", "/lookup/v2/topic/persistent/%s/canary-%u%s",
-        self->canary->config->space, number, suffix);
+static void lookup_start(struct canary_checks *self, answered_fn *answered, unsigned number,
+                         const char *suffix) {
+    request_start(self, answered, "GET", "", "/lookup/v2/topic/persistent/%s/canary-%u%s",
+                  self->canary->config->space, number, suffix);
 }
 
 // THE STEPS, from the last to the first
@@ -146,7 +146,7 @@ static bool bundle_read(struct canary_checks *self, const char *body, char bundl
     size_t size = strspn(body, "0123456789abcdefx_");
     snprintf(bundle, 32, "%.*s", (int)size, body);
     if (size == strlen("0x00000000_0xffffffff")) return true;
-    failure_note(self, "the answer names no bundle; is --admin-url the HTTP port of a broker?");
+    failure_report(self, "the answer names no bundle; is --admin-url the HTTP port of a broker?");
     return false;
 }
 
@@ -156,8 +156,9 @@ static void on_spare_bundle(struct canary_checks *self, int status, const char *
     if (!is_success(self, status, body) || !bundle_read(self, body, bundle))
         return check_over(self);
     rt_form_encode(rt_bytes_of(self->destination->id), &broker);
-    ask(self, on_moved, "PUT", "", "/admin/v2/namespaces/%s/%s/unload?destinationBroker=%.*s",
-        self->canary->config->space, bundle, (int)broker.size, (const char *)broker.data);
+    request_start(self, on_moved, "PUT", "",
+                  "/admin/v2/namespaces/%s/%s/unload?destinationBroker=%.*s",
+                  self->canary->config->space, bundle, (int)broker.size, (const char *)broker.data);
     rt_buf_fini(&broker);
 }
 
@@ -177,7 +178,7 @@ static void probe_move(struct canary_checks *self) {
         const struct canary_probe *probe = canary_probe_of(node);
         if (uncovered && probe->broker != canary_broker_unknown(canary) &&
             canary_broker_probes(canary, probe->broker) > 1)
-            return look_up(self, on_spare_bundle, probe->number, "/bundle");
+            return lookup_start(self, on_spare_bundle, probe->number, "/bundle");
     }
     check_over(self);
 }
@@ -196,17 +197,17 @@ static struct canary_broker *owner_find(const struct canary *canary, const char 
     return owner ? owner : canary_broker_unknown(canary);
 }
 
-static void owner_ask(struct canary_checks *self, struct rt_list *node);
+static void owner_lookup(struct canary_checks *self, struct rt_list *node);
 
 static void on_owner(struct canary_checks *self, int status, const char *body) {
     if (is_success(self, status, body)) self->probe->broker = owner_find(self->canary, body);
-    if (!self->canary->run.is_stopping) owner_ask(self, self->probe->link.next);
+    if (!self->canary->run.is_stopping) owner_lookup(self, self->probe->link.next);
 }
 
-static void owner_ask(struct canary_checks *self, struct rt_list *node) {
+static void owner_lookup(struct canary_checks *self, struct rt_list *node) {
     if (node == &self->canary->probes) return probe_move(self);
     self->probe = canary_probe_of(node);
-    look_up(self, on_owner, self->probe->number, "");
+    lookup_start(self, on_owner, self->probe->number, "");
 }
 
 static void probes_extend(struct canary_checks *self);
@@ -236,16 +237,16 @@ static void on_candidate(struct canary_checks *self, int status, const char *bod
     }
     canary_probe_add(canary, self->candidate, bundle);
     self->probe = canary_probe_of(canary->probes.prev);
-    ask(self, on_topic, "PUT", "", "/admin/v2/persistent/%s/canary-%u", canary->config->space,
-        self->candidate);
+    request_start(self, on_topic, "PUT", "", "/admin/v2/persistent/%s/canary-%u",
+                  canary->config->space, self->candidate);
 }
 
 static void probes_extend(struct canary_checks *self) {
     if (self->probe_count < self->broker_count && self->misses < MISSES_MAX)
-        return look_up(self, on_candidate, self->candidate, "/bundle");
+        return lookup_start(self, on_candidate, self->candidate, "/bundle");
     if (self->probe_count < self->broker_count)
-        failure_note(self, "the namespace has fewer bundles than the cluster has brokers");
-    owner_ask(self, self->canary->probes.next);
+        failure_report(self, "the namespace has fewer bundles than the cluster has brokers");
+    owner_lookup(self, self->canary->probes.next);
 }
 
 static void on_brokers(struct canary_checks *self, int status, const char *body) {
@@ -254,11 +255,11 @@ static void on_brokers(struct canary_checks *self, int status, const char *body)
     size_t count = json_array_size(list);
     for (size_t i = 0; i < count; i++) {
         const char *id = json_string_value(json_array_get(list, i));
-        if (id) canary_broker_list(self->canary, id);
+        if (id) canary_broker_mark_listed(self->canary, id);
     }
     json_decref(list);
     if (!count) {
-        failure_note(self, "the answer names no broker");
+        failure_report(self, "the answer names no broker");
         return check_over(self);
     }
     self->broker_count = canary_brokers_sweep(self->canary);
@@ -267,21 +268,21 @@ static void on_brokers(struct canary_checks *self, int status, const char *body)
 
 static void on_created(struct canary_checks *self, int status, const char *body) {
     if (status != 409 && !is_success(self, status, body)) return check_over(self);
-    ask(self, on_brokers, "GET", "", "/admin/v2/brokers");
+    request_start(self, on_brokers, "GET", "", "/admin/v2/brokers");
 }
 
 static void on_namespace(struct canary_checks *self, int status, const char *body) {
     if (status != 404) return on_created(self, status, body);
-    ask(self, on_created, "PUT", namespace_policies, "/admin/v2/namespaces/%s",
-        self->canary->config->space);
+    request_start(self, on_created, "PUT", namespace_policies, "/admin/v2/namespaces/%s",
+                  self->canary->config->space);
 }
 
 static void check_begin(struct rt_timer *timer) {
     struct canary_checks *self = rt_container_of(timer, struct canary_checks, timer);
     self->has_failed = false;
     self->misses = 0;
-    ask(self, on_namespace, "GET", "", "/admin/v2/namespaces/%s/bundles",
-        self->canary->config->space);
+    request_start(self, on_namespace, "GET", "", "/admin/v2/namespaces/%s/bundles",
+                  self->canary->config->space);
 }
 
 // LIFE

@@ -25,7 +25,7 @@ struct canary_send {
     uint64_t number;
 };
 
-static void count(struct canary_probe *probe, enum canary_counter counter, uint64_t amount) {
+static void counter_add(struct canary_probe *probe, enum canary_counter counter, uint64_t amount) {
     probe->totals[counter] += amount;
     rt_counter_add(&probe->counters[counter], amount);
 }
@@ -35,7 +35,7 @@ static void complain(const struct canary_probe *probe, client_result result, con
                     client_result_name(result), why && *why ? why : client_result_text(result));
 }
 
-static void release(struct canary *canary) {
+static void hold_release(struct canary *canary) {
     canary->holds--;
     canary->released(canary);
 }
@@ -46,7 +46,7 @@ static void on_producer_closed(struct rt_task *task) {
     struct canary_probe *probe = rt_container_of(task, struct canary_probe, producer_closed);
     probe->producer = NULL;
     probe->is_producer_closing = false;
-    release(probe->canary);
+    hold_release(probe->canary);
 }
 
 static void producer_close(struct canary_probe *probe) {
@@ -83,14 +83,14 @@ static void on_sent(struct client_send *send, client_result result, const struct
     (void)id;
     if (result) canary_count_failure(&own->probe->count, own->number);
     if (!result || !own->probe->canary->run.is_stopping)
-        count(own->probe, result ? CANARY_SEND_ERRORS : CANARY_STORED, 1);
+        counter_add(own->probe, result ? CANARY_SEND_ERRORS : CANARY_STORED, 1);
     rt_free(own);
 }
 
 void canary_probe_send(struct canary_probe *probe) {
     uint8_t data[MESSAGE_SIZE];
     struct rt_writer w = rt_writer_over(data, sizeof(data));
-    if (!probe->can_send) return count(probe, CANARY_SEND_ERRORS, probe->numbered != 0);
+    if (!probe->can_send) return counter_add(probe, CANARY_SEND_ERRORS, probe->numbered != 0);
     rt_write_be64(&w, probe->canary->id);
     rt_write_be64(&w, probe->numbered);
     rt_write_be64(&w, rt_loop_clock(probe->canary->run.loop));
@@ -102,26 +102,26 @@ void canary_probe_send(struct canary_probe *probe) {
         return;
     }
     rt_free(own);
-    count(probe, CANARY_SEND_ERRORS, 1);
+    counter_add(probe, CANARY_SEND_ERRORS, 1);
 }
 
 // THE CONSUMER
 
 // Messages of earlier runs, and those of other programs, are left out.
-static void message_judge(struct canary_probe *probe, const struct client_message *message) {
+static void message_check(struct canary_probe *probe, const struct client_message *message) {
     struct rt_reader r = rt_reader_over(message->data);
     uint64_t run = rt_read_be64(&r), number = rt_read_be64(&r), sent_ns = rt_read_be64(&r);
     uint64_t now_ns = rt_loop_clock(probe->canary->run.loop), missing = 0;
     if (!rt_reader_done(&r) || run != probe->canary->id || number >= probe->numbered) return;
     enum canary_arrival arrival =
         canary_count_arrival(&probe->count, number, &message->id, &missing);
-    if (arrival == CANARY_REDELIVERED) return count(probe, CANARY_REDELIVERIES, 1);
-    if (arrival == CANARY_COPY) return count(probe, CANARY_COPIES, 1);
-    count(probe, CANARY_RECEIVED, 1);
+    if (arrival == CANARY_REDELIVERED) return counter_add(probe, CANARY_REDELIVERIES, 1);
+    if (arrival == CANARY_COPY) return counter_add(probe, CANARY_COPIES, 1);
+    counter_add(probe, CANARY_RECEIVED, 1);
     probe->received_ns = rt_loop_now(probe->canary->run.loop);
     rt_histogram_record(&probe->broker->latency, now_ns > sent_ns ? now_ns - sent_ns : 0);
     if (!missing) return;
-    count(probe, CANARY_GAPS, missing);
+    counter_add(probe, CANARY_GAPS, missing);
     probe->canary->status = CLI_FAILED;
     pulsar_complain(probe->canary->run.command,
                     "%s: %" PRIu64 " messages are missing before %" PRId64 ":%" PRId64,
@@ -132,7 +132,7 @@ static void on_arrived(struct client_consumer_owner *owner) {
     struct canary_probe *probe = rt_container_of(owner, struct canary_probe, receiving);
     for (const struct client_message *message; (message = client_consumer_take(probe->consumer));) {
         const struct client_id id = message->id;
-        message_judge(probe, message);
+        message_check(probe, message);
         client_consumer_ack(probe->consumer, &id);
     }
 }
@@ -141,7 +141,7 @@ static void on_consumer_closed(struct rt_task *task) {
     struct canary_probe *probe = rt_container_of(task, struct canary_probe, consumer_closed);
     probe->consumer = NULL;
     probe->is_consumer_closing = false;
-    release(probe->canary);
+    hold_release(probe->canary);
 }
 
 static void consumer_close(struct canary_probe *probe) {

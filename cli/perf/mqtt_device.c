@@ -92,7 +92,7 @@ static void become_ready(struct perf_mqtt_device *device) {
     device->run->events->ready(device);
 }
 
-static void connack_take(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
+static void on_connack(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
     const struct perf_mqtt_config *config = device->run->config;
     if (packet->code == PROTO_MQTT_SERVER_UNAVAILABLE || packet->code == PROTO_MQTT_SERVER_BUSY ||
         packet->code == PROTO_MQTT_CONNECTION_RATE_EXCEEDED) {
@@ -112,7 +112,7 @@ static void connack_take(struct perf_mqtt_device *device, const struct proto_mqt
     become_ready(device);
 }
 
-static void suback_take(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
+static void on_suback(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
     struct rt_reader codes = rt_reader_over(packet->list);
     uint8_t code = rt_read_u8(&codes);
     if (proto_mqtt_code_is_failure(code))
@@ -122,7 +122,7 @@ static void suback_take(struct perf_mqtt_device *device, const struct proto_mqtt
     become_ready(device);
 }
 
-static void publish_take(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
+static void on_publish(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
     const struct perf_mqtt_scenario *scenario = device->run->scenario;
     uint8_t qos = packet->publish.qos;
     if (!scenario->message) return;  // the message stays in the session
@@ -133,13 +133,13 @@ static void publish_take(struct perf_mqtt_device *device, const struct proto_mqt
     scenario->message(device, &stamp);
 }
 
-static void packet_take(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
+static void packet_handle(struct perf_mqtt_device *device, const struct proto_mqtt_packet *packet) {
     const struct perf_mqtt_scenario *scenario = device->run->scenario;
     enum proto_mqtt_type type = packet->type;
     bool is_answer =
         type == PROTO_MQTT_PUBACK || type == PROTO_MQTT_PUBREC || type == PROTO_MQTT_PUBCOMP;
     if (type == PROTO_MQTT_PUBLISH)
-        publish_take(device, packet);
+        on_publish(device, packet);
     else if (type == PROTO_MQTT_PUBREC && !proto_mqtt_code_is_failure(packet->code))
         ack_send(device, PROTO_MQTT_PUBREL, packet->id);
     else if (is_answer && scenario->answered)
@@ -147,9 +147,9 @@ static void packet_take(struct perf_mqtt_device *device, const struct proto_mqtt
     else if (type == PROTO_MQTT_PUBREL)
         ack_send(device, PROTO_MQTT_PUBCOMP, packet->id);
     else if (type == PROTO_MQTT_CONNACK && device->state == PERF_MQTT_CONNECTING)
-        connack_take(device, packet);
+        on_connack(device, packet);
     else if (type == PROTO_MQTT_SUBACK && device->state == PERF_MQTT_SUBSCRIBING)
-        suback_take(device, packet);
+        on_suback(device, packet);
     else if (type == PROTO_MQTT_DISCONNECT)
         fail(device, "was disconnected", proto_mqtt_code_text(packet->code));
     else if (type != PROTO_MQTT_PINGRESP)
@@ -163,7 +163,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
     if (proto_mqtt_decode_from_server(bytes, version_of(device), &packet))
         return fail(device, "got no valid packet of this --protocol", packet.problem);
-    packet_take(device, &packet);
+    packet_handle(device, &packet);
 }
 
 // CONNECTING AND LEAVING
@@ -194,7 +194,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     device->run->events->gone(device);
 }
 
-static rt_err measure(struct rt_conn *conn, struct rt_bytes have, size_t *size) {
+static rt_err packet_measure(struct rt_conn *conn, struct rt_bytes have, size_t *size) {
     (void)conn;
     return proto_mqtt_measure(have, size);
 }
@@ -208,7 +208,7 @@ static void dial(struct perf_mqtt_device *device) {
                                                  .on_closed = on_closed};
     // The run has its own time limit.
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
-                                                     .measure = measure,
+                                                     .measure = packet_measure,
                                                      .frame_size_max = PROTO_MQTT_PACKET_SIZE_MAX,
                                                      .out_high_bytes = OUTPUT_HIGH_BYTES,
                                                      .open_timeout_ms = RT_NO_TIMEOUT,

@@ -8,7 +8,7 @@ static void fleet_open(struct perf_mqtt_run *run) {
     run->device_count = (uint32_t)run->config->devices;
 }
 
-static void describe(struct perf_mqtt_device *device, bool subscribes) {
+static void device_describe(struct perf_mqtt_device *device, bool subscribes) {
     const struct perf_mqtt_config *config = device->run->config;
     snprintf(device->id, sizeof(device->id), "%s-d%u", config->prefix, device->number);
     device->is_persistent = config->persistent || device->run->scenario->has_waves;
@@ -20,7 +20,7 @@ static void describe(struct perf_mqtt_device *device, bool subscribes) {
 // IDLE CONNECTIONS
 
 static void idle_describe(struct perf_mqtt_device *device) {
-    describe(device, device->number < device->run->config->subscribers);
+    device_describe(device, device->number < device->run->config->subscribers);
 }
 
 const struct perf_mqtt_scenario perf_mqtt_idle = {
@@ -29,7 +29,7 @@ const struct perf_mqtt_scenario perf_mqtt_idle = {
 // STORING SESSIONS
 
 static void sessions_describe(struct perf_mqtt_device *device) {
-    describe(device, true);
+    device_describe(device, true);
 }
 
 const struct perf_mqtt_scenario perf_mqtt_sessions = {.name = "sessions",
@@ -41,10 +41,10 @@ const struct perf_mqtt_scenario perf_mqtt_sessions = {.name = "sessions",
 // RETURNING
 
 static void return_describe(struct perf_mqtt_device *device) {
-    describe(device, false);
+    device_describe(device, false);
 }
 
-static void return_ready(struct perf_mqtt_device *device) {
+static void return_on_ready(struct perf_mqtt_device *device) {
     struct perf_mqtt_run *run = device->run;
     // The CONNACK of 3.1 does not tell whether there was a session.
     bool is_lost = !device->is_resumed && run->config->protocol > 0;
@@ -57,7 +57,8 @@ static void return_ready(struct perf_mqtt_device *device) {
 
 // The messages of a session come from one publisher, and so must be in order. Their latency counts
 // from the device's first attempt to connect.
-static void return_message(struct perf_mqtt_device *device, const struct perf_mqtt_stamp *stamp) {
+static void return_on_message(struct perf_mqtt_device *device,
+                              const struct perf_mqtt_stamp *stamp) {
     struct perf_mqtt_run *run = device->run;
     if (stamp->number < device->next_number) {
         run->repeated++;
@@ -72,5 +73,5 @@ const struct perf_mqtt_scenario perf_mqtt_return = {.name = "return",
                                                     .has_waves = true,
                                                     .open = fleet_open,
                                                     .describe = return_describe,
-                                                    .ready = return_ready,
-                                                    .message = return_message};
+                                                    .ready = return_on_ready,
+                                                    .message = return_on_message};

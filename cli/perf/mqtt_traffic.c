@@ -50,7 +50,7 @@ static bool may_send(const struct publisher *publisher) {
            !rt_conn_is_full(&publisher->device->conn);
 }
 
-static void enqueue(struct perf_mqtt_traffic *traffic, struct publisher *publisher) {
+static void sender_enqueue(struct perf_mqtt_traffic *traffic, struct publisher *publisher) {
     if (!rt_list_is_linked(&publisher->link) && may_send(publisher))
         rt_list_push_back(&traffic->senders, &publisher->link);
 }
@@ -106,7 +106,7 @@ static uint64_t next_due_ns(const struct perf_mqtt_traffic *traffic) {
 }
 
 // Sends what is due, with each publisher in turn. Closes the run when nothing is left to wait for.
-static void advance(struct perf_mqtt_traffic *traffic) {
+static void traffic_advance(struct perf_mqtt_traffic *traffic) {
     struct perf_mqtt_run *run = traffic->run;
     while (traffic->sent < traffic->sent_max && !rt_list_is_empty(&traffic->senders)) {
         uint64_t due_ns = next_due_ns(traffic);
@@ -114,7 +114,7 @@ static void advance(struct perf_mqtt_traffic *traffic) {
         struct rt_list *node = rt_list_pop_front(&traffic->senders);
         struct publisher *publisher = rt_container_of(node, struct publisher, link);
         send_one(traffic, publisher, due_ns);
-        enqueue(traffic, publisher);
+        sender_enqueue(traffic, publisher);
     }
     if (traffic->sent == traffic->sent_max && !run->unanswered &&
         run->received.count >= run->expected)
@@ -123,7 +123,7 @@ static void advance(struct perf_mqtt_traffic *traffic) {
 
 static void on_tick(struct rt_timer *timer) {
     struct perf_mqtt_traffic *traffic = rt_container_of(timer, struct perf_mqtt_traffic, tick);
-    if (!traffic->run->is_closing) advance(traffic);
+    if (!traffic->run->is_closing) traffic_advance(traffic);
 }
 
 // EVENTS
@@ -139,8 +139,8 @@ static void on_drained(struct perf_mqtt_device *device) {
     struct perf_mqtt_traffic *traffic = device->run->traffic;
     struct publisher *publisher = publisher_at(traffic, device->number);
     if (!publisher) return;
-    enqueue(traffic, publisher);
-    advance(traffic);
+    sender_enqueue(traffic, publisher);
+    traffic_advance(traffic);
 }
 
 static void on_answered(struct perf_mqtt_device *device, uint16_t id, uint8_t code) {
@@ -157,8 +157,8 @@ static void on_answered(struct perf_mqtt_device *device, uint16_t id, uint8_t co
     run->unanswered--;
     publisher->flights[id] = (struct flight){.next_free = publisher->free_id};
     publisher->free_id = id;
-    enqueue(run->traffic, publisher);
-    advance(run->traffic);
+    sender_enqueue(run->traffic, publisher);
+    traffic_advance(run->traffic);
 }
 
 // Returns false if the bit was set before.
@@ -187,8 +187,8 @@ static void on_message(struct perf_mqtt_device *device, const struct perf_mqtt_s
     }
     perf_meter_count(&run->received, rt_loop_now(run->loop), stamp->sent_ns);
     publisher->deliveries++;
-    enqueue(traffic, publisher);
-    advance(traffic);
+    sender_enqueue(traffic, publisher);
+    traffic_advance(traffic);
 }
 
 // OPENING AND CLOSING
@@ -215,7 +215,7 @@ static void fill_open(struct perf_mqtt_run *run) {
     run->traffic->sent_max = (uint64_t)(run->config->messages * run->config->devices);
 }
 
-static void describe(struct perf_mqtt_device *device) {
+static void device_describe(struct perf_mqtt_device *device) {
     const struct perf_mqtt_config *config = device->run->config;
     bool publishes = device->number < config->publishers;
     uint32_t index = publishes ? device->number : device->number - (uint32_t)config->publishers;
@@ -253,13 +253,13 @@ static void traffic_begin(struct perf_mqtt_run *run) {
     struct perf_mqtt_traffic *traffic = run->traffic;
     run->published.since_ns = run->received.since_ns = rt_loop_now(run->loop);
     for (uint32_t i = 0; i < traffic->publisher_count; i++)
-        enqueue(traffic, &traffic->publishers[i]);
-    advance(traffic);
+        sender_enqueue(traffic, &traffic->publishers[i]);
+    traffic_advance(traffic);
 }
 
 static void sending_end(struct perf_mqtt_run *run) {
     run->traffic->sent_max = run->traffic->sent;
-    advance(run->traffic);
+    traffic_advance(run->traffic);
 }
 
 static void traffic_close(struct perf_mqtt_run *run) {
@@ -276,9 +276,9 @@ static void traffic_close(struct perf_mqtt_run *run) {
     rt_free(traffic);
 }
 
-#define PUBLISHING                                                             \
-    .describe = describe, .ready = publisher_open, .all_ready = traffic_begin, \
-    .answered = on_answered, .drained = on_drained, .time_over = sending_end,  \
+#define PUBLISHING                                                                    \
+    .describe = device_describe, .ready = publisher_open, .all_ready = traffic_begin, \
+    .answered = on_answered, .drained = on_drained, .time_over = sending_end,         \
     .close = traffic_close
 
 const struct perf_mqtt_scenario perf_mqtt_traffic = {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 // Returns the bytes at the offset. They are zero if they were never written.
-static uint8_t *place(struct rt_buf *buf, size_t offset, size_t size) {
+static uint8_t *bytes_ensure(struct rt_buf *buf, size_t offset, size_t size) {
     if (buf->size < offset + size) {
         size_t grown = 2 * (offset + size);
         rt_buf_reserve(buf, grown - buf->size);
@@ -13,8 +13,9 @@ static uint8_t *place(struct rt_buf *buf, size_t offset, size_t size) {
     return buf->data + offset;
 }
 
-static bool is_first(struct perf_check *check, uint64_t sequence) {
-    uint8_t *byte = place(&check->seen, sequence / 8, 1), bit = (uint8_t)(1U << sequence % 8);
+static bool mark_if_unseen(struct perf_check *check, uint64_t sequence) {
+    uint8_t *byte = bytes_ensure(&check->seen, sequence / 8, 1),
+            bit = (uint8_t)(1U << sequence % 8);
     bool is_new = !(*byte & bit);
     *byte |= bit;
     return is_new;
@@ -34,7 +35,7 @@ static bool is_in_order(struct perf_check *check, struct rt_bytes key, uint64_t 
     size_t number;
     uint64_t next;
     if (!key_number(key, &number)) return true;
-    uint8_t *latest = place(&check->latest, number * sizeof(next), sizeof(next));
+    uint8_t *latest = bytes_ensure(&check->latest, number * sizeof(next), sizeof(next));
     memcpy(&next, latest, sizeof(next));
     if (sequence < next) return false;
     next = sequence + 1;
@@ -45,9 +46,9 @@ static bool is_in_order(struct perf_check *check, struct rt_bytes key, uint64_t 
 bool perf_check(struct perf_check *check, enum proto_pulsar_subscription_type type,
                 const struct client_message *message) {
     uint64_t sequence = message->sequence_id;
-    if (type == PROTO_PULSAR_SUB_SHARED) return is_first(check, sequence);
+    if (type == PROTO_PULSAR_SUB_SHARED) return mark_if_unseen(check, sequence);
     if (type == PROTO_PULSAR_SUB_KEY_SHARED)
-        return is_first(check, sequence) && is_in_order(check, message->key, sequence);
+        return mark_if_unseen(check, sequence) && is_in_order(check, message->key, sequence);
     bool is_next = sequence == check->next;
     check->next = sequence + 1;
     return is_next;

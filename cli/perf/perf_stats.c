@@ -9,7 +9,7 @@ static const double quantiles[] = {0.5, 0.95, 0.99, 0.999, 0.9999, 0.99999};
 static const char *const labels[] = {"med", "95pct", "99pct", "99.9pct", "99.99pct", "99.999pct"};
 enum { QUANTILES = sizeof(quantiles) / sizeof(quantiles[0]), QUANTILES_SHORT = QUANTILES - 1 };
 
-static double ms(uint64_t ns) {
+static double ms_of_ns(uint64_t ns) {
     return (double)ns / (double)RT_NS_PER_MS;
 }
 
@@ -25,10 +25,11 @@ static double mbit_of(const struct perf_counts *counts, double seconds) {
 // TEXT OUTPUT
 
 static void latency_print(FILE *out, const struct rt_histogram *latency, unsigned count) {
-    fprintf(out, "Latency: mean: %.3f ms", ms(rt_histogram_mean(latency)));
+    fprintf(out, "Latency: mean: %.3f ms", ms_of_ns(rt_histogram_mean(latency)));
     for (unsigned i = 0; i < count; i++)
-        fprintf(out, " - %s: %.3f", labels[i], ms(rt_histogram_quantile(latency, quantiles[i])));
-    fprintf(out, " - Max: %.3f", ms(rt_histogram_quantile(latency, 1)));
+        fprintf(out, " - %s: %.3f", labels[i],
+                ms_of_ns(rt_histogram_quantile(latency, quantiles[i])));
+    fprintf(out, " - Max: %.3f", ms_of_ns(rt_histogram_quantile(latency, 1)));
 }
 
 static void interval_print(const struct perf_stats *stats) {
@@ -46,7 +47,7 @@ static void interval_print(const struct perf_stats *stats) {
     fflush(out);
 }
 
-static void whole_print(const struct perf_stats *stats) {
+static void totals_print(const struct perf_stats *stats) {
     const struct perf_counts *counts = &stats->whole;
     double seconds = seconds_of(stats, counts);
     printf("Aggregated throughput stats --- %llu records %s --- %.3f msg/s --- %.3f Mbit/s\n",
@@ -62,10 +63,10 @@ static void whole_print(const struct perf_stats *stats) {
 void perf_latency_print(const struct rt_histogram *latency, bool json) {
     static const char *const names[] = {"p50", "p95", "p99", "p99.9", "p99.99", "p99.999"};
     if (!json) return latency_print(stdout, latency, QUANTILES_SHORT);
-    printf("\"latencyMs\":{\"mean\":%.3f", ms(rt_histogram_mean(latency)));
+    printf("\"latencyMs\":{\"mean\":%.3f", ms_of_ns(rt_histogram_mean(latency)));
     for (unsigned i = 0; i < QUANTILES; i++)
-        printf(",\"%s\":%.3f", names[i], ms(rt_histogram_quantile(latency, quantiles[i])));
-    printf(",\"max\":%.3f}", ms(rt_histogram_quantile(latency, 1)));
+        printf(",\"%s\":%.3f", names[i], ms_of_ns(rt_histogram_quantile(latency, quantiles[i])));
+    printf(",\"max\":%.3f}", ms_of_ns(rt_histogram_quantile(latency, 1)));
 }
 
 static void json_print(const struct perf_stats *stats, const struct perf_counts *counts,
@@ -96,14 +97,14 @@ bool perf_histogram_write(const struct perf_stats *stats, const char *path) {
         seen += count;
         if (!count) continue;
         double quantile = (double)seen / (double)total;
-        fprintf(file, "%12.3f %14.12f %10llu", ms(rt_histogram_bucket_low(i + 1) - 1), quantile,
-                (unsigned long long)seen);
+        fprintf(file, "%12.3f %14.12f %10llu", ms_of_ns(rt_histogram_bucket_low(i + 1) - 1),
+                quantile, (unsigned long long)seen);
         if (seen < total) fprintf(file, " %14.2f", 1 / (1 - quantile));
         fputc('\n', file);
     }
-    fprintf(file, "#[Mean    = %12.3f, Total count    = %12llu]\n", ms(rt_histogram_mean(latency)),
-            (unsigned long long)total);
-    fprintf(file, "#[Max     = %12.3f]\n", ms(rt_histogram_quantile(latency, 1)));
+    fprintf(file, "#[Mean    = %12.3f, Total count    = %12llu]\n",
+            ms_of_ns(rt_histogram_mean(latency)), (unsigned long long)total);
+    fprintf(file, "#[Max     = %12.3f]\n", ms_of_ns(rt_histogram_quantile(latency, 1)));
     return fclose(file) == 0;
 }
 
@@ -115,7 +116,7 @@ static void counts_reset(struct perf_stats *stats, struct perf_counts *counts) {
     counts->since_ns = rt_loop_clock(stats->loop);
 }
 
-static void report(struct rt_timer *timer) {
+static void report_fire(struct rt_timer *timer) {
     struct perf_stats *stats = rt_container_of(timer, struct perf_stats, timer);
     if (stats->json)
         json_print(stats, &stats->interval, "interval");
@@ -133,7 +134,7 @@ void perf_begin(struct perf_stats *stats, struct rt_loop *loop, uint64_t report_
     counts_reset(stats, &stats->interval);
     counts_reset(stats, &stats->whole);
     stats->latency_from_ns = stats->whole.since_ns + warmup_s * RT_NS_PER_S;
-    rt_timer_init(&stats->timer, loop, report, "perf report");
+    rt_timer_init(&stats->timer, loop, report_fire, "perf report");
     rt_timer_after(&stats->timer, stats->report_ns);
 }
 
@@ -159,7 +160,7 @@ void perf_end(struct perf_stats *stats) {
     if (stats->json)
         json_print(stats, &stats->whole, "whole");
     else
-        whole_print(stats);
+        totals_print(stats);
     if (stats->whole.messages && rt_loop_now(stats->loop) < stats->latency_from_ns)
         fputs("geminga perf: no latency was measured, because the run ended within --warmup-time\n",
               stderr);

@@ -16,7 +16,7 @@ struct perf_txn {
     bool commits;
 };
 
-static void maybe_closed(struct perf_txns *self) {
+static void close_if_idle(struct perf_txns *self) {
     if (self->is_closing && !self->beginning && !self->ending) self->closed(self);
 }
 
@@ -31,7 +31,7 @@ static void on_ended(struct client_call *call, client_result result, const char 
     if (result && !self->failed++)
         pulsar_complain("perf produce", "a transaction has failed: %s: %s",
                         client_result_name(result), why);
-    if (self->is_closing) return maybe_closed(self);
+    if (self->is_closing) return close_if_idle(self);
     if (!self->was_refused) return;
     self->was_refused = false;
     self->ready(self);
@@ -61,7 +61,7 @@ static void on_begun(struct client_txn_beginning *beginning, client_result resul
         if (!self->failed++)
             pulsar_complain("perf produce", "a transaction cannot begin: %s: %s",
                             client_result_name(result), why);
-        if (self->is_closing) return maybe_closed(self);
+        if (self->is_closing) return close_if_idle(self);
         return self->broken(self);
     }
     if (self->is_closing) {
@@ -127,5 +127,5 @@ void perf_txns_close(struct perf_txns *self) {
         end(self, txn->beginning.txn, false);
         rt_free(txn);
     }
-    maybe_closed(self);
+    close_if_idle(self);
 }

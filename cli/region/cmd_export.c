@@ -25,7 +25,7 @@ static const char *path_of(struct export *self, const char *folder, const char *
 }
 
 // Returns whether the export goes on.
-static bool check(struct export *self, rt_err err, const char *path) {
+static bool write_check(struct export *self, rt_err err, const char *path) {
     if (err && !self->has_failed)
         pulsar_complain("region export", "writing %s: %s", path, rt_err_text(err));
     self->has_failed |= err != RT_OK;
@@ -34,7 +34,7 @@ static bool check(struct export *self, rt_err err, const char *path) {
 
 static void file_remove(struct export *self, const char *path) {
     const rt_err err = rt_path_remove_now(self->run->session.machine, path);
-    check(self, err == RT_ENOTFOUND ? RT_OK : err, path);
+    write_check(self, err == RT_ENOTFOUND ? RT_OK : err, path);
 }
 
 static const char *draft_path(struct export *self, enum export_kind kind) {
@@ -47,14 +47,16 @@ static void draft_flush(struct export *self, enum export_kind kind) {
     if (!draft->file && !self->has_failed) {
         const char *path = draft_path(self, kind);
         file_remove(self, path);
-        check(self,
-              rt_file_open_now(self->run->session.machine, path,
-                               RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_SECRET, &draft->file, &why),
-              path);
+        write_check(self,
+                    rt_file_open_now(self->run->session.machine, path,
+                                     RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_SECRET, &draft->file,
+                                     &why),
+                    path);
     }
     if (!self->has_failed && draft->pending.size)
-        check(self, rt_file_write_now(draft->file, draft->size, rt_buf_bytes(&draft->pending)),
-              rt_file_path(draft->file));
+        write_check(self,
+                    rt_file_write_now(draft->file, draft->size, rt_buf_bytes(&draft->pending)),
+                    rt_file_path(draft->file));
     draft->size += draft->pending.size;
     rt_buf_clear(&draft->pending);
 }
@@ -74,10 +76,10 @@ static void draft_end(struct export *self, enum export_kind kind, const char *fo
     const char *parent = path_of(self, folder, ""), *path = path_of(self, folder, name);
     struct rt_why why;
     draft_flush(self, kind);
-    if (!self->has_failed && check(self, rt_file_sync_now(draft->file), path) &&
-        check(self, rt_dir_create_now(machine, parent, &why), parent) &&
-        check(self, rt_path_rename_now(machine, draft_path(self, kind), path), path))
-        check(self, rt_dir_sync_now(machine, parent), parent);
+    if (!self->has_failed && write_check(self, rt_file_sync_now(draft->file), path) &&
+        write_check(self, rt_dir_create_now(machine, parent, &why), parent) &&
+        write_check(self, rt_path_rename_now(machine, draft_path(self, kind), path), path))
+        write_check(self, rt_dir_sync_now(machine, parent), parent);
     if (draft->file) rt_file_close_now(draft->file);
     rt_buf_fini(&draft->pending);
     *draft = (struct export_file){0};
@@ -119,8 +121,8 @@ static bool folder_claim(struct export *self, const json_t *plan) {
                                       (int64_t)json_integer_value(json_object_get(plan, "forkMs")));
     struct rt_dir_listing listing;
     struct rt_why why;
-    if (!check(self, rt_dir_create_now(machine, to, &why), to) ||
-        !check(self, rt_dir_list_now(machine, to, &listing, &why), to))
+    if (!write_check(self, rt_dir_create_now(machine, to, &why), to) ||
+        !write_check(self, rt_dir_list_now(machine, to, &listing, &why), to))
         return false;
     bool is_own = false, has_others = false;
     for (size_t i = 0; i < listing.count; i++) {
@@ -156,10 +158,10 @@ void export_gap(struct export *self, const char *format, ...) {
 
 // Only status 500 concerns a single ledger. Any other failure would recur for each, so it fails the
 // export.
-const char *export_ask(struct export *self, const char *route, struct rt_bytes body) {
+const char *export_request(struct export *self, const char *route, struct rt_bytes body) {
     self->call.route = route;
     self->call.body = body;
-    if (pair_call_insist(self->run, &self->call)) return NULL;
+    if (pair_call_send_retrying(self->run, &self->call)) return NULL;
     if (self->call.status != 500) {
         pair_call_complain(self->run, &self->call);
         self->has_failed = true;
@@ -286,7 +288,7 @@ static void gaps_save(struct export *self) {
     rt_buf_fini(&text);
 }
 
-static void plan_run(struct export *self, json_t *plan) {
+static void plan_export(struct export *self, json_t *plan) {
     const json_t *lost = json_object_get(plan, "lost");
     struct rt_buf changed = {0};
     for (size_t i = 0; i < json_array_size(lost); i++) {
@@ -308,14 +310,14 @@ static int export_run(struct region_run *run) {
     }
     const int status = pair_key_load(run);
     if (status) return status;
-    const char *problem = export_ask(&self, "export", (struct rt_bytes){0});
+    const char *problem = export_request(&self, "export", (struct rt_bytes){0});
     json_t *plan = json_incref(self.call.value);
     if (!problem && !json_is_object(json_object_get(plan, "logs")))
         problem = "the answer is damaged";
     if (problem && !self.has_failed) pulsar_complain("region export", "%s", problem);
     self.gaps = json_object();
     const bool has_begun = !problem && folder_claim(&self, plan);
-    if (has_begun) plan_run(&self, plan);
+    if (has_begun) plan_export(&self, plan);
     const bool is_whole = has_begun && !self.has_failed && !json_object_size(self.gaps);
     json_decref(self.gaps);
     json_decref(plan);

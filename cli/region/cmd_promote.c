@@ -33,7 +33,7 @@ static int service_await(struct region_run *run, struct pair_call *state) {
     }
 }
 
-static void steps_say(struct region_run *run, const json_t *status) {
+static void next_steps_print(struct region_run *run, const json_t *status) {
     const char *former = rt_json_text_of(status, "partnerUrl");
     pair_say(run,
              "Move the clients to it. Stop the former primary if it runs: while it is cut "
@@ -63,21 +63,22 @@ static int promotion_follow(struct region_run *run, struct pair_call *state, con
                  "Its data are unchanged. If its standby was promoted, this cluster is fenced "
                  "as soon as the two reach each other.");
     else if (pair_number(state->value, "forkMs") >= cut_ms)
-        steps_say(run, state->value);
+        next_steps_print(run, state->value);
     else
         pair_say(run, "The former primary had handed over, so nothing is lost. Move the clients.");
     return pair_succeed(run, state->value);
 }
 
-static int promotion_ask(struct region_run *run, struct pair_call *state, struct pair_call *order) {
-    if (!pair_call_insist(run, state)) return pair_call_complain(run, state);
+static int promotion_request(struct region_run *run, struct pair_call *state,
+                             struct pair_call *order) {
+    if (!pair_call_send_retrying(run, state)) return pair_call_complain(run, state);
     if (is_ordinary_primary(state->value)) {
         pulsar_complain(run->session.command,
                         "%s is the primary already. To promote its standby, give --url %s",
                         pair_name(state->value), rt_json_text_of(state->value, "partnerUrl"));
         return CLI_FAILED;
     }
-    if (pair_call_insist(run, order))
+    if (pair_call_send_retrying(run, order))
         return promotion_follow(run, state, order->value,
                                 standby_status_has_role(state->value, "primary"));
     pulsar_complain(run->session.command, "%s%s", order->why,
@@ -87,7 +88,7 @@ static int promotion_ask(struct region_run *run, struct pair_call *state, struct
     return CLI_FAILED;
 }
 
-static int promote_act(struct region_run *run) {
+static int promote_run(struct region_run *run) {
     int status = pair_key_load(run);
     if (status) return status;
     struct pair_call state = pair_status_call(NULL);
@@ -95,14 +96,14 @@ static int promote_act(struct region_run *run) {
                               .is_post = true,
                               .body =
                                   rt_bytes_of(run->flags.is_forced ? "{\"force\":true}" : "{}")};
-    status = promotion_ask(run, &state, &order);
+    status = promotion_request(run, &state, &order);
     pair_call_fini(&order);
     pair_call_fini(&state);
     return status;
 }
 
 static int run_promote(const struct cli_call *call) {
-    return region_run_on_cluster(call, promote_act);
+    return region_run_on_cluster(call, promote_run);
 }
 
 static const struct rt_option options[] = {

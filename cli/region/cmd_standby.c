@@ -17,7 +17,7 @@ static int usage_refuse(const struct region_run *run, const char *text) {
 
 static int roles_show(struct region_run *run, struct pair_call *call) {
     struct rt_buf out = {0};
-    if (!pair_call_insist(run, call)) return pair_call_complain(run, call);
+    if (!pair_call_send_retrying(run, call)) return pair_call_complain(run, call);
     if (run->flags.is_json) return pair_succeed(run, call->value);
     pair_roles_print(call->value, &out);
     fwrite(out.data, 1, out.size, stdout);
@@ -27,7 +27,7 @@ static int roles_show(struct region_run *run, struct pair_call *call) {
 
 static int pairing_end(struct region_run *run, struct pair_call *call) {
     *call = (struct pair_call){.route = "off", .is_post = true};
-    if (!pair_call_insist(run, call)) return pair_call_complain(run, call);
+    if (!pair_call_send_retrying(run, call)) return pair_call_complain(run, call);
     pair_say(run,
              "The cluster has no standby. A former one keeps its last cut until you empty it.");
     return pair_succeed(run, call->value);
@@ -113,10 +113,11 @@ static int pairing_begin(struct region_run *run, struct pair_call *call) {
     *call = (struct pair_call){
         .route = "pair", .is_post = true, .body = rt_arena_copy(&run->arena, rt_buf_bytes(&text))};
     rt_buf_fini(&text);
-    return pair_call_insist(run, call) ? seed_follow(run, call) : pair_call_complain(run, call);
+    return pair_call_send_retrying(run, call) ? seed_follow(run, call)
+                                              : pair_call_complain(run, call);
 }
 
-static int standby_act(struct region_run *run) {
+static int standby_run(struct region_run *run) {
     const struct region_flags *flags = &run->flags;
     if (flags->is_off && flags->active[0])
         return usage_refuse(run, "--off and --active exclude each other");
@@ -136,7 +137,7 @@ static int standby_act(struct region_run *run) {
 }
 
 static int run_standby(const struct cli_call *call) {
-    return region_run_on_cluster(call, standby_act);
+    return region_run_on_cluster(call, standby_run);
 }
 
 static const struct rt_option options[] = {

@@ -6,12 +6,12 @@
 #include "cli/region/status_view.h"
 #include "cli/shared/pulsar_run.h"
 
-static int pair_ask_with_key(struct region_run *run, json_t **pair) {
+static int pair_query_with_key(struct region_run *run, json_t **pair) {
     struct pair_call call = pair_status_call(NULL);
     int status = pair_key_load(run);
     if (status) return status;
     // Not errors: 404 comes from a broker of release 0.4, and 412 from one without a key.
-    if (!pair_call_insist(run, &call) && call.status != 404 && call.status != 412)
+    if (!pair_call_send_retrying(run, &call) && call.status != 404 && call.status != 412)
         status = pair_call_complain(run, &call);
     *pair = json_incref(call.value);
     if (*pair) standby_verdict_add(*pair);
@@ -19,7 +19,7 @@ static int pair_ask_with_key(struct region_run *run, json_t **pair) {
     return status;
 }
 
-static int pair_ask_with_login(struct region_run *run, json_t **pair) {
+static int pair_query_with_login(struct region_run *run, json_t **pair) {
     struct admin_session *session = &run->session;
     if (!admin_ask(session, "GET", "region/pair", RT_BYTES("", 0))) return CLI_FAILED;
     if (session->status == 404) return CLI_OK;  // a broker of 0.4
@@ -68,8 +68,8 @@ static void status_print(const struct region_run *run, json_t *pair, json_t *rep
 // The standby key is not a login, so for a pair the section on geo-replication may be missing.
 static int status_show(struct region_run *run) {
     json_t *pair = NULL, *replication = NULL;
-    int status =
-        run->flags.key_file[0] ? pair_ask_with_key(run, &pair) : pair_ask_with_login(run, &pair);
+    int status = run->flags.key_file[0] ? pair_query_with_key(run, &pair)
+                                        : pair_query_with_login(run, &pair);
     if (status) return status;
     json_t *shown = standby_status_has_role(pair, "unpaired") ? NULL : pair;
     if (!shown || pair_is(shown, "serves"))

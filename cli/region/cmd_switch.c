@@ -19,12 +19,12 @@ struct switching {
 
 #define FAIL(self, ...) (pulsar_complain((self)->run->session.command, __VA_ARGS__), CLI_FAILED)
 
-static bool is(const struct pair_call *side, const char *role) {
+static bool has_role(const struct pair_call *side, const char *role) {
     return standby_status_has_role(side->value, role);
 }
 
 static bool serves(const struct pair_call *side) {
-    return is(side, "primary") && pair_is(side->value, "serves");
+    return has_role(side, "primary") && pair_is(side->value, "serves");
 }
 
 static bool is_named(const json_t *status, const char *region) {
@@ -34,11 +34,11 @@ static bool is_named(const json_t *status, const char *region) {
 // Reads the status of both clusters. The partner need not answer.
 static int sides_read(struct switching *self) {
     struct region_run *run = self->run;
-    if (!pair_call_insist(run, &self->own)) return pair_call_complain(run, &self->own);
+    if (!pair_call_send_retrying(run, &self->own)) return pair_call_complain(run, &self->own);
     const char *url = rt_json_text_of(self->own.value, "partnerUrl");
     if (!*url) return FAIL(self, "this cluster has no partner; see `geminga region standby`");
     self->partner = pair_status_call(rt_arena_text(&run->arena, rt_bytes_of(url)));
-    pair_call_insist(run, &self->partner);
+    pair_call_send_retrying(run, &self->partner);
     return CLI_OK;
 }
 
@@ -80,15 +80,15 @@ static int order_send(struct switching *self) {
         pair_pause(run);
     }
     if (order->status == 200) return CLI_OK;
-    is_in_doubt |= !pair_call_insist(run, self->source);
-    if (is(self->source, "stopping") || is(self->source, "standby")) return CLI_OK;
+    is_in_doubt |= !pair_call_send_retrying(run, self->source);
+    if (has_role(self->source, "stopping") || has_role(self->source, "standby")) return CLI_OK;
     return FAIL(self, "%s: %s",
                 is_in_doubt ? "the outcome is unknown; see `geminga region status`"
                             : "the switch has not begun",
                 order->why);
 }
 
-static int success_say(struct switching *self) {
+static int success_print(struct switching *self) {
     const char *to = self->run->flags.to;
     const json_int_t fork_ms = pair_number(self->target->value, "forkMs");
     if (fork_ms != self->fork_ms)
@@ -106,11 +106,12 @@ static int outcome_await(struct switching *self) {
     const uint64_t until_ms = pair_now_ms(run) + 2 * run->flags.timeout_s * 1000 + GRACE_MS;
     bool is_handed_over = false;
     for (; pair_now_ms(run) < until_ms; pair_pause(run)) {
-        if (pair_call_send(run, self->target) && serves(self->target)) return success_say(self);
-        is_handed_over |= is(self->target, "promoting") || is(self->target, "primary");
+        if (pair_call_send(run, self->target) && serves(self->target)) return success_print(self);
+        is_handed_over |= has_role(self->target, "promoting") || has_role(self->target, "primary");
         if (is_handed_over || !pair_call_send(run, self->source)) continue;
-        is_handed_over = is(self->source, "standby");
-        if (is(self->source, "primary") && pair_number(self->source->value, "epoch") == self->epoch)
+        is_handed_over = has_role(self->source, "standby");
+        if (has_role(self->source, "primary") &&
+            pair_number(self->source->value, "epoch") == self->epoch)
             return FAIL(self,
                         "the switch was aborted or took too long, and was given up; %s stays "
                         "the primary",
@@ -139,23 +140,23 @@ static int primary_confirm(struct switching *self) {
     return pair_succeed(self->run, self->target->value);
 }
 
-static int switch_do(struct switching *self) {
+static int switch_perform(struct switching *self) {
     const char *to = self->run->flags.to;
     int status = target_find(self);
     if (status) return status;
-    if (is(self->target, "primary")) return primary_confirm(self);
-    if (is(self->target, "stopping"))
+    if (has_role(self->target, "primary")) return primary_confirm(self);
+    if (has_role(self->target, "stopping"))
         return FAIL(self, "%s is handing over to its standby; --abort ends that", to);
     if (!self->source->value) return pair_call_complain(self->run, self->source);
     // The source may have handed over already, in response to an earlier command.
-    const bool is_under_way =
-        is(self->source, "standby") &&
-        (is(self->target, "promoting") || self->epoch > pair_number(self->target->value, "epoch"));
+    const bool is_under_way = has_role(self->source, "standby") &&
+                              (has_role(self->target, "promoting") ||
+                               self->epoch > pair_number(self->target->value, "epoch"));
     if (is_under_way) return outcome_await(self);
-    if (!is(self->target, "standby"))
+    if (!has_role(self->target, "standby"))
         return FAIL(self, "the role of %s is %s, and not standby", to,
                     rt_json_text_of(self->target->value, "role"));
-    if (!is(self->source, "primary") && !is(self->source, "stopping"))
+    if (!has_role(self->source, "primary") && !has_role(self->source, "stopping"))
         return FAIL(self, "the partner of %s is not a primary; its role is %s", to,
                     rt_json_text_of(self->source->value, "role"));
     status = order_send(self);
@@ -166,24 +167,24 @@ static int switch_do(struct switching *self) {
 
 // ABORTING
 
-static int abort_do(struct switching *self) {
+static int abort_perform(struct switching *self) {
     struct region_run *run = self->run;
     const char *to = run->flags.to;
-    const bool is_own = is(&self->own, "primary") || is(&self->own, "stopping");
+    const bool is_own = has_role(&self->own, "primary") || has_role(&self->own, "stopping");
     struct pair_call *primary = is_own ? &self->own : &self->partner;
     if (!primary->value) return pair_call_complain(run, primary);
     const int status = *to ? target_find(self) : CLI_OK;
     if (status) return status;
-    if (!is(primary, "primary") && !is(primary, "stopping"))
+    if (!has_role(primary, "primary") && !has_role(primary, "stopping"))
         return FAIL(self, "it is too late: the primary has handed over");
     if (*to && self->target == primary)
         return FAIL(self, "no switch to %s can be aborted, since it is the primary", to);
-    if (is(primary, "primary")) {
+    if (has_role(primary, "primary")) {
         pair_say(run, "No switch is under way, and %s is the primary.", pair_name(primary->value));
         return pair_succeed(run, primary->value);
     }
     self->order = (struct pair_call){.url = primary->url, .route = "abort", .is_post = true};
-    if (!pair_call_insist(run, &self->order))
+    if (!pair_call_send_retrying(run, &self->order))
         return FAIL(self, "%s: %s",
                     pair_call_may_recover(&self->order) ? "the outcome is unknown"
                                                         : "it is too late",
@@ -193,7 +194,7 @@ static int abort_do(struct switching *self) {
     return pair_succeed(run, self->order.value);
 }
 
-static int switch_act(struct region_run *run) {
+static int switch_run(struct region_run *run) {
     struct switching self = {.run = run, .own = pair_status_call(NULL)};
     if (!run->flags.to[0] && !run->flags.aborts) {
         pulsar_complain(run->session.command, "--to is needed: the standby's geminga.regionName");
@@ -201,7 +202,7 @@ static int switch_act(struct region_run *run) {
     }
     int status = pair_key_load(run);
     if (!status) status = sides_read(&self);
-    if (!status) status = run->flags.aborts ? abort_do(&self) : switch_do(&self);
+    if (!status) status = run->flags.aborts ? abort_perform(&self) : switch_perform(&self);
     pair_call_fini(&self.order);
     pair_call_fini(&self.partner);
     pair_call_fini(&self.own);
@@ -209,7 +210,7 @@ static int switch_act(struct region_run *run) {
 }
 
 static int run_switch(const struct cli_call *call) {
-    return region_run_on_cluster(call, switch_act);
+    return region_run_on_cluster(call, switch_run);
 }
 
 static const struct rt_option options[] = {

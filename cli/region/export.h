@@ -34,7 +34,7 @@ struct export {
 void export_gap(struct export *self, const char *format, ...) RT_PRINTF(2, 3);
 void export_line(struct export *self, enum export_kind kind, struct rt_bytes line);
 // Returns the reason why the request has failed, or NULL with the answer in `call`.
-const char *export_ask(struct export *self, const char *route, struct rt_bytes body);
+const char *export_request(struct export *self, const char *route, struct rt_bytes body);
 
 // export_topic.c. `topic` is the full name of a partition, or of a topic that has none; `managed`
 // and `ledgers` are its member of `logs` in broker/standby/export.h. Returns the number of entries

@@ -47,16 +47,16 @@ struct topic {
 
 // Reports an unreadable entry. Both passes do, since an entry that only the first one has missed
 // may be a marker.
-static void entry_gap(struct topic *self, const char *reason) {
+static void entry_gap_report(struct topic *self, const char *reason) {
     export_gap(self->export, "%s, entry %" PRId64 ":%" PRId64 ": %s", self->name, self->at.ledger,
                self->at.entry, reason);
 }
 
-static json_t *note_find(const json_t *notes, struct rt_bytes key) {
+static json_t *flag_find(const json_t *notes, struct rt_bytes key) {
     return json_object_getn(notes, key.size ? (const char *)key.data : "", key.size);
 }
 
-static void note_set(json_t *notes, struct rt_bytes key, bool value) {
+static void flag_set(json_t *notes, struct rt_bytes key, bool value) {
     json_object_setn_new_nocheck(notes, key.size ? (const char *)key.data : "", key.size,
                                  json_boolean(value));
 }
@@ -71,39 +71,39 @@ static rt_err entry_open(struct topic *self, struct rt_bytes entry) {
 
 // THE FIRST PASS
 
-static void entry_survey(struct topic *self, struct rt_bytes entry,
-                         const struct broker_entry_facts *facts) {
+static void entry_prescan(struct topic *self, struct rt_bytes entry,
+                          const struct broker_entry_facts *facts) {
     const struct proto_pulsar_metadata *metadata = &self->unpacking.metadata;
     const bool commits = facts->marker == BROKER_TXN_COMMIT_MARKER;
     const struct rt_bytes txn = RT_BYTES(&facts->txn, sizeof(facts->txn));
-    if (facts->has_txn && facts->is_marker && !note_find(self->outcomes, txn)) {
-        note_set(self->outcomes, txn, commits);
+    if (facts->has_txn && facts->is_marker && !flag_find(self->outcomes, txn)) {
+        flag_set(self->outcomes, txn, commits);
         self->needs_past |= commits;
         self->has_commit |= commits;
     }
-    if (!facts->is_chunk || entry_open(self, entry) || note_find(self->chunked, metadata->uuid))
+    if (!facts->is_chunk || entry_open(self, entry) || flag_find(self->chunked, metadata->uuid))
         return;
-    note_set(self->chunked, metadata->uuid, metadata->chunk_id > 0);
+    flag_set(self->chunked, metadata->uuid, metadata->chunk_id > 0);
     self->needs_past |= metadata->chunk_id > 0;
 }
 
 // THE SECOND PASS
 
 // Returns whether the chunk completes a message, which is then open.
-static bool chunk_take(struct topic *self) {
+static bool chunk_assemble(struct topic *self) {
     const struct proto_pulsar_metadata *metadata = &self->unpacking.metadata;
     enum proto_pulsar_validation_error fault;
     bool is_spare;
     struct client_chunked_message *message = client_chunk_assembly_add(
         &self->assembly, metadata, self->unpacking.payload, &self->at, &is_spare);
     if (!message && metadata->chunk_id == metadata->num_chunks_from_msg - 1)
-        entry_gap(self, "the earlier chunks of its message are missing");
+        entry_gap_report(self, "the earlier chunks of its message are missing");
     if (!message) return false;
     self->unpacking.joined = rt_slice_copy(self->slabs, NULL, rt_buf_bytes(&message->body));
     client_chunk_assembly_forget(message);
     const rt_err err = client_unpack_payload(&self->unpacking, self->slabs,
                                              rt_slice_bytes(self->unpacking.joined), &fault);
-    if (err) entry_gap(self, "its chunked message is damaged");
+    if (err) entry_gap_report(self, "its chunked message is damaged");
     return !err;
 }
 
@@ -114,7 +114,7 @@ static void messages_write(struct topic *self, enum export_kind kind) {
         message_json_encode(&message, message_offset(&message), &self->line);
         export_line(self->export, kind, rt_buf_bytes(&self->line));
     }
-    if (self->unpacking.is_broken) entry_gap(self, "the rest of its batch is damaged");
+    if (self->unpacking.is_broken) entry_gap_report(self, "the rest of its batch is damaged");
 }
 
 static void entry_write(struct topic *self, struct rt_bytes entry,
@@ -122,7 +122,7 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
     const struct broker_pulsar_options options = {.size_max = CLIENT_BODY_MAX,
                                                   .partition = rt_bytes_of(self->name)};
     const json_t *outcome =
-        facts->has_txn ? note_find(self->outcomes, RT_BYTES(&facts->txn, sizeof(facts->txn)))
+        facts->has_txn ? flag_find(self->outcomes, RT_BYTES(&facts->txn, sizeof(facts->txn)))
                        : NULL;
     const bool is_wanted = !self->is_past || json_is_true(outcome);
     if (facts->is_marker || (!is_wanted && !facts->is_chunk)) return;
@@ -130,15 +130,15 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
         rt_buf_clear(&self->converted);
         if (!proto_pulsar_entry_is_intact(&facts->parts) ||
             broker_form_to_pulsar(&self->scratch, &facts->parts, &options, &self->converted))
-            return entry_gap(self, "its Kafka batch is damaged");
+            return entry_gap_report(self, "its Kafka batch is damaged");
         entry = rt_buf_bytes(&self->converted);
     }
-    if (entry_open(self, entry)) return entry_gap(self, "it is damaged");
-    if (!is_wanted && !json_is_true(note_find(self->chunked, self->unpacking.metadata.uuid)))
+    if (entry_open(self, entry)) return entry_gap_report(self, "it is damaged");
+    if (!is_wanted && !json_is_true(flag_find(self->chunked, self->unpacking.metadata.uuid)))
         return;
     if (client_unpacking_is_encrypted(&self->unpacking))
-        return entry_gap(self, "its producer has encrypted it");
-    if (client_unpacking_is_chunk(&self->unpacking) && !chunk_take(self)) return;
+        return entry_gap_report(self, "its producer has encrypted it");
+    if (client_unpacking_is_chunk(&self->unpacking) && !chunk_assemble(self)) return;
     if (!is_wanted) return;
     messages_write(self, !facts->has_txn || json_is_true(outcome) ? self->plain_kind
                          : outcome                                ? EXPORT_ABORTED
@@ -147,21 +147,21 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
 
 // READING
 
-static void entry_take(struct topic *self, struct rt_bytes entry) {
+static void entry_process(struct topic *self, struct rt_bytes entry) {
     struct broker_entry_facts facts;
     self->entries += !self->is_writing;
     if (broker_entry_facts(entry, &facts)) {
-        if (self->is_writing) entry_gap(self, "it is damaged");
+        if (self->is_writing) entry_gap_report(self, "it is damaged");
     } else if (self->is_writing) {
         entry_write(self, entry, &facts);
     } else {
-        entry_survey(self, entry, &facts);
+        entry_prescan(self, entry, &facts);
     }
 }
 
 // Takes the entries of one answer, from `at` on. Returns the reason why the ledger is given up.
-static const char *answer_take(struct topic *self, struct span span, int64_t *end,
-                               unsigned *unreadable) {
+static const char *reply_process(struct topic *self, struct span span, int64_t *end,
+                                 unsigned *unreadable) {
     const struct rt_bytes body = rt_buf_bytes(&self->export->call.answer.response.body);
     struct rt_reader r = rt_reader_over(body);
     struct backup_piece piece = {.first_entry = self->at.entry};
@@ -177,14 +177,14 @@ static const char *answer_take(struct topic *self, struct span span, int64_t *en
     if (!piece.entries) {
         if (++*unreadable == UNREADABLE_MAX) return "too many entries are unreadable";
         rt_why_write(&why, "%.*s", (int)rest.size, (const char *)rest.data);
-        entry_gap(self, why.text);
+        entry_gap_report(self, why.text);
         self->at.entry++;
         return NULL;
     }
     if (backup_piece_open(rest, span.ledger, &piece, &entries)) return "the answer is damaged";
     for (*unreadable = 0; backup_piece_next(&entries, &entry); self->at.entry++) {
         self->is_past = span.fork < 0 || self->at.entry < span.fork;
-        entry_take(self, entry);
+        entry_process(self, entry);
     }
     return NULL;
 }
@@ -202,8 +202,8 @@ static void ledger_scan(struct topic *self, struct span span) {
         rt_write_varint(&w, (uint64_t)span.ledger);
         rt_write_varint(&w, (uint64_t)self->at.entry);
         backup_write_sized(&w, rt_bytes_of(self->managed));
-        problem = export_ask(self->export, "tail", rt_buf_bytes(&request));
-        if (!problem) problem = answer_take(self, span, &end, &unreadable);
+        problem = export_request(self->export, "tail", rt_buf_bytes(&request));
+        if (!problem) problem = reply_process(self, span, &end, &unreadable);
     }
     rt_buf_fini(&request);
     if (problem && !self->export->has_failed)

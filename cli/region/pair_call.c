@@ -16,7 +16,7 @@ int pair_key_load(struct region_run *run) {
                                 &run->tokens);
 }
 
-static void answer_take(const struct region_run *run, struct pair_call *call, const char *url) {
+static void reply_parse(const struct region_run *run, struct pair_call *call, const char *url) {
     const struct rt_http_response *response = &call->answer.response;
     const bool is_proven = rt_secret_equal(rt_http_response_field(response, STANDBY_TOKEN_HEADER),
                                            rt_bytes_of(run->tokens.answer));
@@ -37,7 +37,7 @@ static void answer_take(const struct region_run *run, struct pair_call *call, co
     json_decref(value);
 }
 
-static void failure_take(struct pair_call *call, const char *url, rt_err err) {
+static void failure_describe(struct pair_call *call, const char *url, rt_err err) {
     const struct rt_tls_failure *tls = &call->answer.tls;
     if (err == RT_ETLS && (tls->is_certificate || tls->is_other_host))
         snprintf(call->why, sizeof(call->why), "%.300s: its certificate is refused: %.400s%s", url,
@@ -69,9 +69,9 @@ bool pair_call_send(struct region_run *run, struct pair_call *call) {
     pair_call_fini(call);
     const rt_err err = http_ask(run->session.machine, &request, &call->answer);
     if (err)
-        failure_take(call, url, err);
+        failure_describe(call, url, err);
     else
-        answer_take(run, call, url);
+        reply_parse(run, call, url);
     run->failed_calls += pair_call_may_recover(call);
     rt_arena_fini(&arena);
     return call->status == 200;
@@ -95,7 +95,7 @@ struct pair_call pair_status_call(const char *url) {
     return (struct pair_call){.url = url, .route = "status", .silence_ms = STATUS_SILENCE_MS};
 }
 
-bool pair_call_insist(struct region_run *run, struct pair_call *call) {
+bool pair_call_send_retrying(struct region_run *run, struct pair_call *call) {
     const uint64_t until_ms = pair_now_ms(run) + ELECTION_MS;
     while (!pair_call_send(run, call) && call->status == 503 && pair_now_ms(run) < until_ms)
         pair_pause(run);

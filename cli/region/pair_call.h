@@ -35,7 +35,7 @@ int pair_call_complain(const struct region_run *run, const struct pair_call *cal
 // A `GET status` that waits only briefly for its answer. `url` may be NULL.
 struct pair_call pair_status_call(const char *url);
 // Like pair_call_send, but waits some seconds for the election of a leading broker.
-bool pair_call_insist(struct region_run *run, struct pair_call *call);
+bool pair_call_send_retrying(struct region_run *run, struct pair_call *call);
 
 uint64_t pair_now_ms(const struct region_run *run);
 void pair_pause(const struct region_run *run);  // between two attempts

@@ -22,7 +22,7 @@ void cli_unused_logins_report(const struct broker_config *config, struct rt_conf
     if (config->passwords && config->passwords[0]) warning_add(report, "basicAuthConf", text);
 }
 
-rt_err cli_broker_secret_make(struct rt_buf *secret, struct rt_why *why) {
+rt_err cli_broker_secret_generate(struct rt_buf *secret, struct rt_why *why) {
     struct rt_buf random = {0};
     rt_err err = rt_key_random(SECRET_BYTES, &random);
     for (size_t i = 0; i < random.size; i++) rt_buf_print(secret, "%02x", random.data[i]);
@@ -59,7 +59,7 @@ rt_err cli_broker_login_open(struct broker_config *config, bool is_standalone,
     if (process->shares_secrets)
         err = secrets_read(config->broker_secret_file, &secrets, why);
     else if (config->authenticates)
-        err = cli_broker_secret_make(&secrets, why);
+        err = cli_broker_secret_generate(&secrets, why);
     if (!err && secrets.size) process->secrets = rt_strdup((const char *)secrets.data);
     rt_buf_fini(&secrets);
     cli_unused_logins_report(config, report);

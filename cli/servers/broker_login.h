@@ -14,6 +14,6 @@ void cli_broker_login_close(struct broker_config *config);
 void cli_unused_logins_report(const struct broker_config *config, struct rt_config_report *report);
 
 // Appends a new secret: 64 hexadecimal digits.
-rt_err cli_broker_secret_make(struct rt_buf *secret, struct rt_why *why);
+rt_err cli_broker_secret_generate(struct rt_buf *secret, struct rt_why *why);
 
 #endif

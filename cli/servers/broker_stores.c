@@ -45,7 +45,7 @@ static rt_err servers_check(const char *key, const char *text, struct rt_why *wh
     return RT_OK;
 }
 
-static rt_err url_settle(const char *key, char **url, struct rt_why *why) {
+static rt_err url_normalize(const char *key, char **url, struct rt_why *why) {
     if (strncmp(*url, "zk:", 3) == 0) {
         char *bare = rt_strdup(*url + 3);
         rt_free(*url);
@@ -54,9 +54,9 @@ static rt_err url_settle(const char *key, char **url, struct rt_why *why) {
     return servers_check(key, *url, why);
 }
 
-static rt_err shared_store_settle(struct broker_config *config, struct rt_why *why) {
+static rt_err shared_store_resolve(struct broker_config *config, struct rt_why *why) {
     if (!config->configuration_store[0]) return RT_OK;
-    rt_err err = url_settle("configurationMetadataStoreUrl", &config->configuration_store, why);
+    rt_err err = url_normalize("configurationMetadataStoreUrl", &config->configuration_store, why);
     const char *store = config->configuration_store;
     if (err) return err;
     if (!have_common_server(store, config->metadata) ||
@@ -66,7 +66,7 @@ static rt_err shared_store_settle(struct broker_config *config, struct rt_why *w
 }
 
 // Ledgers that the session with metadataStoreUrl cannot reach get a session of their own.
-static rt_err ledgers_settle(struct broker_config *config, struct rt_why *why) {
+static rt_err ledger_store_resolve(struct broker_config *config, struct rt_why *why) {
     static const char key[] = "bookkeeperMetadataServiceUri";
     const struct rt_bytes chroot = chroot_of(config->metadata);
     char *servers = NULL, *root = NULL;
@@ -83,14 +83,14 @@ static rt_err ledgers_settle(struct broker_config *config, struct rt_why *why) {
     return err;
 }
 
-rt_err cli_broker_stores_settle(struct broker_config *config, struct rt_why *why) {
+rt_err cli_broker_stores_resolve(struct broker_config *config, struct rt_why *why) {
     if (!config->metadata[0])
         return rt_why_set(
             why, RT_EINVAL,
             "metadataStoreUrl is missing: set it or add --metadata-store-url zk:HOST:2181");
-    rt_err err = url_settle("metadataStoreUrl", &config->metadata, why);
-    if (!err) err = shared_store_settle(config, why);
-    return err ? err : ledgers_settle(config, why);
+    rt_err err = url_normalize("metadataStoreUrl", &config->metadata, why);
+    if (!err) err = shared_store_resolve(config, why);
+    return err ? err : ledger_store_resolve(config, why);
 }
 
 void cli_broker_stores_free(struct broker_config *config) {

@@ -5,7 +5,7 @@
 #include "broker/config/config.h"
 
 // Checks the three addresses, strips their schemes, and sets config->locations.
-rt_err cli_broker_stores_settle(struct broker_config *config, struct rt_why *why);
+rt_err cli_broker_stores_resolve(struct broker_config *config, struct rt_why *why);
 void cli_broker_stores_free(struct broker_config *config);
 
 #endif

@@ -112,8 +112,8 @@ void cli_changed_defaults_list(enum cli_default_scope scope, const struct rt_opt
     }
 }
 
-void cli_changed_defaults_give(struct broker_config *config, const struct rt_config_source *source,
-                               struct rt_buf *lines) {
+void cli_changed_defaults_attach(struct broker_config *config,
+                                 const struct rt_config_source *source, struct rt_buf *lines) {
     struct rt_option_table table;
     broker_node_keys_open(&table);
     cli_changed_defaults_list(CLI_DEFAULTS_OF_BROKER, &table, config, source, lines);

@@ -18,8 +18,8 @@ void cli_changed_defaults_list(enum cli_default_scope scope, const struct rt_opt
                                struct rt_buf *lines);
 // Like cli_changed_defaults_list, for the keys of broker.conf. The broker borrows `lines`, and logs
 // them if its cluster was upgraded.
-void cli_changed_defaults_give(struct broker_config *config, const struct rt_config_source *source,
-                               struct rt_buf *lines);
+void cli_changed_defaults_attach(struct broker_config *config,
+                                 const struct rt_config_source *source, struct rt_buf *lines);
 // Logs the lines of cli_changed_defaults_list, for a server that cannot know whether it was
 // upgraded.
 void cli_changed_defaults_log(enum cli_default_scope scope, const struct rt_option_table *table,

@@ -246,41 +246,41 @@ static rt_err http_open(struct process *p) {
 
 // Lets the main thread end the process. After the first call the loop does not touch the latch
 // again, because the main thread frees it.
-static void end(struct process *p, bool is_closed) {
+static void process_end(struct process *p, bool is_closed) {
     if (p->is_over) return;
     p->is_over = true;
     p->is_closed = is_closed;
     rt_latch_open(p->stopped);
 }
 
-static void all_closed(struct rt_task *task) {
+static void on_all_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_timer_cancel(&p->limit);
-    end(p, true);
+    process_end(p, true);
 }
 
-static void limit_reached(struct rt_timer *timer) {
+static void stop_timeout_fire(struct rt_timer *timer) {
     struct process *p = rt_container_of(timer, struct process, limit);
     rt_log_warn(command_name, "stopped before the current operation was complete");
-    end(p, false);
+    process_end(p, false);
 }
 
-static void next_part_close(struct rt_http_closing *closing) {
+static void next_server_close(struct rt_http_closing *closing) {
     struct process *p = rt_container_of(closing, struct process, http_closing);
     struct rt_http_server **place = p->http ? &p->http : &p->metrics_tls, *server = *place;
     if (!server) return cli_recovery_stop(p->recovery, &p->closed);
     *place = NULL;
-    closing->closed = next_part_close;
+    closing->closed = next_server_close;
     rt_http_server_close(server, closing);
 }
 
 static void stop(struct process *p) {
     if (p->is_stopping) return;
     p->is_stopping = true;
-    rt_task_init(&p->closed, all_closed, "autorecovery.closed");
-    rt_timer_init(&p->limit, p->machine->loops[0], limit_reached, "autorecovery.limit");
+    rt_task_init(&p->closed, on_all_closed, "autorecovery.closed");
+    rt_timer_init(&p->limit, p->machine->loops[0], stop_timeout_fire, "autorecovery.limit");
     rt_timer_after(&p->limit, STOP_MS * RT_NS_PER_MS);
-    next_part_close(&p->http_closing);
+    next_server_close(&p->http_closing);
 }
 
 static void on_stop(struct rt_signals *signals, int number) {
@@ -288,28 +288,28 @@ static void on_stop(struct rt_signals *signals, int number) {
     stop(rt_container_of(signals, struct process, signals));
 }
 
-static void stop_run(struct rt_task *task) {
+static void on_stop_task(struct rt_task *task) {
     stop(rt_container_of(task, struct process, refused));
 }
 
-static void recovery_refused(struct cli_recovery *recovery) {
+static void on_recovery_refused(struct cli_recovery *recovery) {
     struct process *p = recovery->process;
     if (p->has_failed) return;
     p->has_failed = true;
-    rt_task_init(&p->refused, stop_run, "autorecovery.refused");
+    rt_task_init(&p->refused, on_stop_task, "autorecovery.refused");
     rt_defer(p->machine->loops[0], &p->refused);
 }
 
 // RUNNING
 
-static void start(struct rt_task *task) {
+static void on_start(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, start);
     p->recovery->process = p;
-    p->recovery->refused = recovery_refused;
+    p->recovery->refused = on_recovery_refused;
     p->err = cli_recovery_start(p->recovery, NULL, p->machine->loops[0], &p->why);
 }
 
-static void ports_say(const struct process *p, unsigned http_port) {
+static void open_ports_log(const struct process *p, unsigned http_port) {
     struct cli_open_ports ports = {0};
     if (http_port) cli_open_port_add(&ports, "HTTP", p->recovery->settings.http_host, http_port);
     cli_open_ports_log(&ports, command_name, "set httpServerHost");
@@ -327,11 +327,11 @@ static rt_err serve(struct process *p, const struct rt_config_source *source) {
     p->signals = (struct rt_signals){.on_stop = on_stop};
     const unsigned http_port = p->http ? rt_http_server_port(p->http) : 0;
     rt_real_start(p->machine);
-    rt_task_init(&p->start, start, command_name);
+    rt_task_init(&p->start, on_start, command_name);
     rt_real_call(p->machine->loops[0], &p->start);
     if (p->err) return p->err;
     rt_signals_start(&p->signals, p->machine->loops[0]);
-    ports_say(p, http_port);
+    open_ports_log(p, http_port);
     printf("geminga autorecovery is running metadata=%s%s pid=%d http=%u\n", p->recovery->servers,
            p->recovery->root, rt_process_id(), http_port);
     fflush(stdout);
@@ -342,15 +342,15 @@ static rt_err serve(struct process *p, const struct rt_config_source *source) {
 
 // CONFIGURATION: accepts a complete bookkeeper.conf and ignores the keys of the bookie itself.
 
-static bool take_other_key(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
+static bool other_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                             struct rt_why *why) {
     (void)extra, (void)value, (void)why;
     return rt_config_knows(&bookie_options, key);
 }
 
 static rt_err settings_load(struct settings *settings, const struct rt_config_source *source,
                             struct rt_config_report *report) {
-    struct rt_config_extra extra = {.take = take_other_key};
+    struct rt_config_extra extra = {.take = other_key_accept};
     struct rt_config_source own = *source;
     struct rt_option_table all = table;
     own.extra = &extra;
@@ -446,8 +446,8 @@ static void security_set(struct cli_recovery *self, const struct bookie_config *
     self->options.access.bookie_tls = bookie_config_client_tls(bookie);
 }
 
-static bool take_any_key(struct rt_config_extra *extra, const char *key, const char *value,
-                         struct rt_why *why) {
+static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                           struct rt_why *why) {
     (void)extra, (void)key, (void)value, (void)why;
     return true;
 }
@@ -455,7 +455,7 @@ static bool take_any_key(struct rt_config_extra *extra, const char *key, const c
 // A process of its own takes TLS and logins from the file and the environment, as a bookie does.
 // Warnings about the file were printed when the keys of auto-recovery were read.
 static rt_err security_load(struct process *p, const struct rt_config_source *source) {
-    struct rt_config_extra extra = {.take = take_any_key};
+    struct rt_config_extra extra = {.take = any_key_accept};
     const struct rt_config_source keys = {
         .file = source->file, .environment = source->environment, .extra = &extra};
     struct rt_config_report report = {0};

@@ -48,43 +48,43 @@ struct process {
 
 // Lets the main thread end the process. After the first call the loop does not touch the latch
 // again, because the main thread frees it.
-static void end(struct process *p, bool is_closed) {
+static void process_end(struct process *p, bool is_closed) {
     if (p->is_over) return;
     p->is_over = true;
     p->is_closed = is_closed;
     rt_latch_open(p->stopped);
 }
 
-static void maybe_closed(struct process *p) {
+static void end_if_closed(struct process *p) {
     if (!p->repairer_is_closed || p->recovery_runs) return;
     rt_timer_cancel(&p->limit);
-    end(p, true);
+    process_end(p, true);
 }
 
-static void repairer_closed(struct rt_task *task) {
+static void on_repairer_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     p->repairer_is_closed = true;
-    maybe_closed(p);
+    end_if_closed(p);
 }
 
-static void recovery_stopped(struct rt_task *task) {
+static void on_recovery_stopped(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, recovery_stopped);
     p->recovery_runs = false;
-    maybe_closed(p);
+    end_if_closed(p);
 }
 
-static void limit_reached(struct rt_timer *timer) {
-    end(rt_container_of(timer, struct process, limit), false);
+static void stop_timeout_fire(struct rt_timer *timer) {
+    process_end(rt_container_of(timer, struct process, limit), false);
 }
 
 // Closing the repairer may have to wait for a metadata service that is away, so it is limited to
 // STOP_MS.
-static void node_closed(struct rt_task *task) {
+static void on_node_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_log_info("bookie", "stopped");
-    rt_timer_init(&p->limit, p->machine->loops[0], limit_reached, "bookie.limit");
+    rt_timer_init(&p->limit, p->machine->loops[0], stop_timeout_fire, "bookie.limit");
     rt_timer_after(&p->limit, STOP_MS * RT_NS_PER_MS);
-    rt_task_init(&p->closed, repairer_closed, "bookie.repairer_closed");
+    rt_task_init(&p->closed, on_repairer_closed, "bookie.repairer_closed");
     ledger_repairer_close(&p->repairer, &p->closed);
 }
 
@@ -92,10 +92,10 @@ static void stop(struct process *p) {
     if (p->closing) return;
     p->closing = true;
     if (p->recovery_runs) {
-        rt_task_init(&p->recovery_stopped, recovery_stopped, "bookie.recovery_stopped");
+        rt_task_init(&p->recovery_stopped, on_recovery_stopped, "bookie.recovery_stopped");
         cli_recovery_stop(p->recovery, &p->recovery_stopped);
     }
-    rt_task_init(&p->closed, node_closed, "bookie.closed");
+    rt_task_init(&p->closed, on_node_closed, "bookie.closed");
     bookie_node_close(p->node, &p->closed);
 }
 
@@ -109,7 +109,7 @@ static void on_reload(struct rt_signals *signals) {
     rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
 }
 
-static void stop_run(struct rt_task *task) {
+static void on_stop_task(struct rt_task *task) {
     stop(rt_container_of(task, struct process, said));
 }
 
@@ -123,7 +123,7 @@ static void on_failed(struct bookie_node *node, rt_err err, const char *what) {
         fprintf(stderr, "geminga bookie: %s: %s\n", what, rt_err_text(err));
     p->has_failed = true;
     cli_failure_deadline_start();
-    rt_task_init(&p->said, stop_run, "bookie.stop");
+    rt_task_init(&p->said, on_stop_task, "bookie.stop");
     rt_defer(p->machine->loops[0], &p->said);
 }
 

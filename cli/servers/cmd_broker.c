@@ -64,20 +64,20 @@ struct process {
 
 // Lets the main thread end the process. After the first call the loop does not touch the latch
 // again, because the main thread frees it.
-static void end(struct process *p, bool is_closed) {
+static void process_end(struct process *p, bool is_closed) {
     if (p->is_over) return;
     p->is_over = true;
     p->is_closed = is_closed;
     rt_latch_open(p->stopped);
 }
 
-static void admin_closed(struct rt_task *task) {
+static void on_admin_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, admin_closed);
     rt_log_info(command_name, "stopped");
-    end(p, true);
+    process_end(p, true);
 }
 
-static void node_closed(struct rt_task *task) {
+static void on_node_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, node_closed);
     rt_timer_cancel(&p->limit);
     broker_admin_close(p->admin, &p->admin_closed);
@@ -99,7 +99,7 @@ static const char *reason_to_end(struct process *p, uint64_t now_ns, unsigned to
     return is_stalled ? "the last topics do not close" : NULL;
 }
 
-static void limit_check(struct rt_timer *timer) {
+static void stop_timeout_fire(struct rt_timer *timer) {
     struct process *p = rt_container_of(timer, struct process, limit);
     uint64_t now = rt_loop_now(timer->loop);
     unsigned topics_left = p->broker.node ? broker_node_topics_left(p->broker.node) : 0;
@@ -108,29 +108,29 @@ static void limit_check(struct rt_timer *timer) {
     rt_log_warn(command_name,
                 "stopped before everything was closed reason=%s topics=%u ms=%" PRIu64, reason,
                 topics_left, (now - p->stopping_ns) / RT_NS_PER_MS);
-    end(p, false);
+    process_end(p, false);
 }
 
-static void limit_start(struct process *p) {
+static void stop_timeout_start(struct process *p) {
     struct rt_loop *loop = p->machine->loops[0];
     uint64_t first_ms = p->config.shutdown_ms < CHECK_MS ? p->config.shutdown_ms : CHECK_MS;
     p->stopping_ns = p->progress_ns = rt_loop_now(loop);
-    rt_timer_init(&p->limit, loop, limit_check, "broker.limit");
+    rt_timer_init(&p->limit, loop, stop_timeout_fire, "broker.limit");
     rt_timer_after(&p->limit, first_ms * RT_NS_PER_MS);
 }
 
 static void stop(struct process *p) {
     if (p->closing) return;
     p->closing = true;
-    limit_start(p);
-    rt_task_init(&p->node_closed, node_closed, "broker.closed");
-    rt_task_init(&p->admin_closed, admin_closed, "broker.admin_closed");
+    stop_timeout_start(p);
+    rt_task_init(&p->node_closed, on_node_closed, "broker.closed");
+    rt_task_init(&p->admin_closed, on_admin_closed, "broker.admin_closed");
     broker_supervisor_close(&p->broker, &p->node_closed);
 }
 
 static void on_stop(struct rt_signals *signals, int number) {
     struct process *p = rt_container_of(signals, struct process, signals);
-    if (p->closing) return end(p, false);  // already closing after a failure: end now
+    if (p->closing) return process_end(p, false);  // already closing after a failure: end now
     rt_log_info(command_name, "stopping signal=%d", number);
     stop(p);
 }
@@ -139,11 +139,11 @@ static void on_reload(struct rt_signals *signals) {
     rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
 }
 
-static void asked_run(struct rt_task *task) {
+static void on_stop_requested(struct rt_task *task) {
     stop(rt_container_of(task, struct process, asked));
 }
 
-static void stop_run(struct rt_task *task) {
+static void on_stop_task(struct rt_task *task) {
     stop(rt_container_of(task, struct process, said));
 }
 
@@ -153,7 +153,7 @@ static void on_failed(struct broker_supervisor *broker, rt_err err, const char *
     fprintf(stderr, "geminga broker: %s: %s\n", what, rt_err_text(err));
     if (p->has_failed) return;
     p->has_failed = true;
-    rt_task_init(&p->said, stop_run, "broker.stop");
+    rt_task_init(&p->said, on_stop_task, "broker.stop");
     rt_defer(p->machine->loops[0], &p->said);
 }
 
@@ -206,7 +206,7 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
     address_print(p, "tls+tcp", p->config.web_port_tls, https);
     address_print(p, "tls+tcp", p->config.port_tls, secure);
     broker_config_web_tls(&p->config, &p->tls);
-    rt_task_init(&p->asked, asked_run, "broker.asked");
+    rt_task_init(&p->asked, on_stop_requested, "broker.asked");
     const struct broker_admin_options admin = {.listen = p->config.web_port < 0 ? NULL : http,
                                                .stop = &p->asked,
                                                .host = p->host,
@@ -228,7 +228,7 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
     return broker_supervisor_open(&p->broker, p->machine, &node, why);
 }
 
-static void start_run(struct rt_task *task) {
+static void on_start(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, start);
     rt_loop_may_block(p->machine->loops[0]);
     p->err = node_open(p, &p->why);
@@ -240,7 +240,7 @@ static rt_err serve(struct process *p) {
     p->stopped = rt_latch_new();
     p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
     rt_real_start(p->machine);
-    rt_task_init(&p->start, start_run, command_name);
+    rt_task_init(&p->start, on_start, command_name);
     rt_real_call(p->machine->loops[0], &p->start);
     if (!p->err) {
         rt_signals_start(&p->signals, p->machine->loops[0]);
@@ -265,7 +265,7 @@ static rt_err ports_check(const struct broker_config *config, struct rt_why *why
 }
 
 // Checks the required options and determines the host name that clients use.
-static rt_err config_settle(struct process *p, struct rt_why *why) {
+static rt_err config_resolve(struct process *p, struct rt_why *why) {
     struct broker_config *config = &p->config;
     const char *bind = config->bind_address;
     if (!config->cluster[0])
@@ -273,7 +273,7 @@ static rt_err config_settle(struct process *p, struct rt_why *why) {
                           "clusterName is missing: set it or add --cluster-name NAME");
     if (config->port < 0 && config->port_tls < 0) config->port = PORT_PLAIN;
     if (config->web_port < 0 && config->web_port_tls < 0) config->web_port = WEB_PORT_PLAIN;
-    rt_err err = cli_broker_stores_settle(config, why);
+    rt_err err = cli_broker_stores_resolve(config, why);
     if (!err) err = ports_check(config, why);
     if (!err) err = cli_broker_login_open(config, false, &p->report, why);
     if (err) return err;
@@ -287,11 +287,11 @@ static rt_err config_settle(struct process *p, struct rt_why *why) {
     return RT_OK;
 }
 
-static rt_err run(struct process *p, const struct rt_config_source *source) {
+static rt_err machine_run(struct process *p, const struct rt_config_source *source) {
     struct rt_why *why = &p->why;
     p->config.loops = cli_loops(p->config.loops);
     struct rt_real_options machine = {.loop_count = (unsigned)p->config.loops};
-    rt_err err = config_settle(p, why);
+    rt_err err = config_resolve(p, why);
     if (!err) err = broker_worker_check(&p->config, why);
     if (!err) err = cli_log_open(source, &p->log, why);
     machine.log = p->log;
@@ -307,7 +307,7 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
         return err;
     }
     cli_log_report(&p->report);
-    cli_changed_defaults_give(&p->config, source, &p->changed_defaults);
+    cli_changed_defaults_attach(&p->config, source, &p->changed_defaults);
     return serve(p);
 }
 
@@ -320,7 +320,7 @@ static int serve_with(const struct rt_config_source *source) {
         return CLI_USAGE;
     }
     cli_size_broker(&p->config, source, &p->report);
-    if (run(p, source)) {
+    if (machine_run(p, source)) {
         fprintf(stderr, "geminga broker: %s\n", p->why.text);
         return CLI_FAILED;
     }

@@ -36,7 +36,7 @@ struct process {
     bool closing, has_failed, starts_again;
 };
 
-static void node_closed(struct rt_task *task) {
+static void on_node_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_log_info("meta", "stopped");
     rt_latch_open(p->stopped);
@@ -45,7 +45,7 @@ static void node_closed(struct rt_task *task) {
 static void stop(struct process *p) {
     if (p->closing) return;
     p->closing = true;
-    rt_task_init(&p->closed, node_closed, "meta.closed");
+    rt_task_init(&p->closed, on_node_closed, "meta.closed");
     meta_node_close(p->node, &p->closed);
 }
 
@@ -60,7 +60,7 @@ static void on_reload(struct rt_signals *signals) {
     rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
 }
 
-static void stop_run(struct rt_task *task) {
+static void on_stop_task(struct rt_task *task) {
     stop(rt_container_of(task, struct process, said));
 }
 
@@ -73,7 +73,7 @@ static void on_failed(struct meta_node *node, rt_err err, const char *what) {
     p->has_failed = true;
     p->starts_again = err == RT_EAGAIN;
     if (!p->starts_again) cli_failure_deadline_start();
-    rt_task_init(&p->said, stop_run, "meta.stop");
+    rt_task_init(&p->said, on_stop_task, "meta.stop");
     rt_defer(p->machine->loops[0], &p->said);
 }
 

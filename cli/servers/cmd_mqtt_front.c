@@ -19,10 +19,10 @@ static rt_err config_load(void *state, const struct rt_config_source *source,
     return err;
 }
 
-static rt_err config_settle(void *state, const struct broker_config **shared, struct rt_why *why) {
+static rt_err config_resolve(void *state, const struct broker_config **shared, struct rt_why *why) {
     struct state *self = state;
     *shared = &self->config.shared;
-    return mqtt_host_config_settle(&self->config, why);
+    return mqtt_host_config_resolve(&self->config, why);
 }
 
 static rt_err server_open(void *state, struct rt_machine *machine, struct rt_why *why) {
@@ -69,7 +69,7 @@ static int serve_with(const struct rt_config_source *source) {
                                                        .options = &mqtt_host_options,
                                                        .state_size = sizeof(struct state),
                                                        .load = config_load,
-                                                       .settle = config_settle,
+                                                       .settle = config_resolve,
                                                        .open = server_open,
                                                        .list_open_ports = open_ports_list,
                                                        .listen = server_listen,

@@ -70,8 +70,8 @@ struct other_keys {
 
 // Like Pulsar's standalone.conf, the file contains keys of three option tables. Each key must be
 // known to at least one of them.
-static bool take_other_key(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
+static bool other_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                             struct rt_why *why) {
     const struct rt_option_table *broker =
         &rt_container_of(extra, struct other_keys, extra)->broker;
     if (rt_config_knows(broker, key) || rt_config_knows(&bookie_options, key)) return true;
@@ -81,7 +81,7 @@ static bool take_other_key(struct rt_config_extra *extra, const char *key, const
 
 static rt_err config_load(const struct cli_call *call, const char *file,
                           struct standalone_config *config, struct rt_config_report *report) {
-    struct other_keys others = {.extra.take = take_other_key};
+    struct other_keys others = {.extra.take = other_key_accept};
     struct rt_config_source source = {.file = file,
                                       .environment = call->environment,
                                       .argc = call->argc,
@@ -141,15 +141,15 @@ static int config_open(struct process *p) {
     return err ? CLI_FAILED : CLI_OK;
 }
 
-static bool take_any(struct rt_config_extra *extra, const char *key, const char *value,
-                     struct rt_why *why) {
+static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                           struct rt_why *why) {
     (void)extra, (void)key, (void)value, (void)why;
     return true;
 }
 
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
 static int tiers_config_open(struct process *p) {
-    struct rt_config_extra extra = {.take = take_any};
+    struct rt_config_extra extra = {.take = any_key_accept};
     const char *file = p->config.file[0] != '\0' ? p->config.file : NULL;
     struct rt_config_source source = {
         .file = file, .environment = p->call->environment, .extra = &extra};
@@ -174,7 +174,7 @@ static int tiers_config_open(struct process *p) {
     p->broker.bind_address = rt_strdup(p->config.bind_address);
     p->broker.process.open_ports = &p->open_ports.all;
     const struct rt_config_source shared = {.file = file, .environment = source.environment};
-    cli_changed_defaults_give(&p->broker, &shared, &p->changed_defaults);
+    cli_changed_defaults_attach(&p->broker, &shared, &p->changed_defaults);
     cli_changed_defaults_list(CLI_DEFAULTS_OF_STANDALONE, &standalone_options, &p->config, &source,
                               &p->changed_defaults);
     p->loaded_memory_bytes = p->config.memory_bytes;
@@ -185,30 +185,30 @@ static int tiers_config_open(struct process *p) {
 // STOPPING: closes the node and waits for a reload in progress; then the main thread frees
 // everything.
 
-static void maybe_stopped(struct process *p) {
+static void end_if_stopped(struct process *p) {
     if (p->node_closed && !p->reload.running) rt_latch_open(p->stopped);
 }
 
-static void node_closed(struct standalone *node) {
+static void on_node_closed(struct standalone *node) {
     struct process *p = rt_container_of(node, struct process, node);
     p->node_closed = true;
     rt_log_info(command_name, "stopped signal=%d uptime_ms=%" PRIu64, p->stop_signal,
                 standalone_uptime_ns(node) / RT_NS_PER_MS);
-    maybe_stopped(p);
+    end_if_stopped(p);
 }
 
 static void on_stop(struct rt_signals *signals, int signal_number) {
     struct process *p = rt_container_of(signals, struct process, signals);
     if (p->stop_signal) return;
     p->stop_signal = signal_number;
-    if (!p->node.closed) standalone_close(&p->node, node_closed);
+    if (!p->node.closed) standalone_close(&p->node, on_node_closed);
 }
 
 // RELOADING
 
 static void reload_start(struct process *p);
 
-static void reload_run(struct rt_work *work) {
+static void reload_work(struct rt_work *work) {
     struct reload *reload = rt_container_of(work, struct reload, work);
     struct process *p = rt_container_of(reload, struct process, reload);
     rt_log_reopen(p->log);
@@ -216,7 +216,7 @@ static void reload_run(struct rt_work *work) {
     reload->err = config_load(p->call, file, &reload->fresh, &reload->report);
 }
 
-static void reload_done(struct rt_work *work) {
+static void on_reload_done(struct rt_work *work) {
     struct reload *reload = rt_container_of(work, struct reload, work);
     struct process *p = rt_container_of(reload, struct process, reload);
     if (!reload->err) {
@@ -235,13 +235,13 @@ static void reload_done(struct rt_work *work) {
     rt_config_fini(&standalone_options, &reload->fresh);
     reload->running = false;
     if (reload->again && !p->stop_signal) reload_start(p);
-    if (p->stop_signal) maybe_stopped(p);
+    if (p->stop_signal) end_if_stopped(p);
 }
 
 static void reload_start(struct process *p) {
     p->reload.running = true;
     p->reload.again = false;
-    rt_work_submit(&p->reload.work, p->node.loop, reload_run, reload_done, "config reload");
+    rt_work_submit(&p->reload.work, p->node.loop, reload_work, on_reload_done, "config reload");
 }
 
 static void on_reload(struct rt_signals *signals) {
@@ -253,7 +253,7 @@ static void on_reload(struct rt_signals *signals) {
 
 // RUNNING
 
-static void announce_run(struct rt_task *task) {
+static void start_log(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, announce);
     cli_log_report(&p->report);
     rt_log_info(command_name,
@@ -350,14 +350,14 @@ static void on_serving(struct standalone *node) {
     rt_process_code_release();
 }
 
-static void fail_run(struct rt_task *task) {
+static void on_fail_task(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, fail);
-    if (!p->node.closed) standalone_close(&p->node, node_closed);
+    if (!p->node.closed) standalone_close(&p->node, on_node_closed);
 }
 
-static void close_run(struct rt_task *task) {
+static void on_close_task(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, salvaged);
-    if (!p->node.closed) standalone_close(&p->node, node_closed);
+    if (!p->node.closed) standalone_close(&p->node, on_node_closed);
 }
 
 static void on_salvaged(struct standalone *node) {
@@ -369,7 +369,7 @@ static void on_salvaged(struct standalone *node) {
     if (ranges)
         printf("consumers stop at lost entries until autoSkipNonRecoverableData=true is set\n");
     fflush(stdout);
-    rt_task_init(&p->salvaged, close_run, "standalone salvaged");
+    rt_task_init(&p->salvaged, on_close_task, "standalone salvaged");
     rt_defer(node->loop, &p->salvaged);
 }
 
@@ -386,7 +386,7 @@ static void on_failed(struct standalone *node, rt_err err, const char *what) {
     if (p->has_failed) return;
     p->has_failed = true;
     cli_failure_deadline_start();
-    rt_task_init(&p->fail, fail_run, "standalone fail");
+    rt_task_init(&p->fail, on_fail_task, "standalone fail");
     rt_defer(p->node.loop, &p->fail);
 }
 
@@ -394,7 +394,7 @@ static void serve(struct process *p) {
     p->stopped = rt_latch_new();
     p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
     rt_real_start(p->machine);
-    rt_task_init(&p->announce, announce_run, "standalone announce");
+    rt_task_init(&p->announce, start_log, "standalone announce");
     rt_real_call(p->node.loop, &p->announce);
     rt_signals_start(&p->signals, p->node.loop);
     cli_serve_until(p->stopped, p->machine);

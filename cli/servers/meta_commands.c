@@ -103,14 +103,14 @@ const char *meta_flag_value(const struct cli_call *call, int *at, const char *na
     return call->argv[++*at];
 }
 
-static bool timeout_take(struct meta_question *question, const char *value) {
+static bool timeout_parse(struct meta_question *question, const char *value) {
     char *end;
     question->timeout_s = strtoull(value, &end, 10);
     return *value >= '0' && *value <= '9' && !*end && question->timeout_s <= UINT32_MAX;
 }
 
-static bool argument_take(struct meta_question *question, const struct verb *verb,
-                          const char *argument, unsigned given) {
+static bool argument_apply(struct meta_question *question, const struct verb *verb,
+                           const char *argument, unsigned given) {
     unsigned first = verb->segment ? 1 : 0;
     if (given >= first + 2) return false;
     if (given < first) {
@@ -122,7 +122,7 @@ static bool argument_take(struct meta_question *question, const struct verb *ver
     return name != NULL;
 }
 
-static bool misused(const struct verb *verb, const char *what, const char *argument) {
+static bool misuse_report(const struct verb *verb, const char *what, const char *argument) {
     fprintf(stderr, "geminga meta %s: %s%s\n", verb->name, argument, what);
     return false;
 }
@@ -134,14 +134,14 @@ static bool flag_refuse(const struct verb *verb, const char *argument) {
     snprintf(command, sizeof(command), "meta %s", verb->name);
     snprintf(flag, sizeof(flag), "%.*s", (int)strcspn(argument, "="), argument);
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(flag, flags[i]) == 0) return misused(verb, " needs a value", flag);
+        if (strcmp(flag, flags[i]) == 0) return misuse_report(verb, " needs a value", flag);
     }
     cli_refuse_word(command, "flag", flag, flags, count);
     return false;
 }
 
-static bool question_fill(struct meta_question *question, const struct verb *verb,
-                          const struct cli_call *call) {
+static bool request_fill(struct meta_question *question, const struct verb *verb,
+                         const struct cli_call *call) {
     unsigned given = 0;
     rt_buf_print(&question->target, "%s", verb->target);
     for (int i = 1; i < call->argc; i++) {
@@ -150,19 +150,20 @@ static bool question_fill(struct meta_question *question, const struct verb *ver
             question->admin = value;
         } else if ((value = meta_flag_value(call, &i, "--auth")) != NULL) {
             if (!header_fill(&question->header, value))
-                return misused(verb, "--auth is digest:USER:PASSWORD", "");
+                return misuse_report(verb, "--auth is digest:USER:PASSWORD", "");
         } else if (verb->repeats && (value = meta_flag_value(call, &i, "--timeout")) != NULL) {
-            if (!timeout_take(question, value))
-                return misused(verb, "--timeout is a number of seconds", "");
+            if (!timeout_parse(question, value))
+                return misuse_report(verb, "--timeout is a number of seconds", "");
         } else if (argument[0] == '-') {
             return flag_refuse(verb, argument);
-        } else if (!argument_take(question, verb, argument, given++)) {
-            return misused(verb, " is not expected", argument);
+        } else if (!argument_apply(question, verb, argument, given++)) {
+            return misuse_report(verb, " is not expected", argument);
         }
     }
     unsigned needed = verb->repeats ? (verb->arguments[0] ? 2 : 1) : 0;
     if (given < needed)
-        return misused(verb, needed == 2 ? "give ID and ADDRESS" : "give the ID of a member", "");
+        return misuse_report(verb, needed == 2 ? "give ID and ADDRESS" : "give the ID of a member",
+                             "");
     rt_buf_append(&question->target, RT_BYTES("", 1));
     return true;
 }
@@ -184,7 +185,7 @@ bool meta_command_run(const struct cli_call *call, int *status) {
                                      .method = verb->method,
                                      .admin = "127.0.0.1:8080",
                                      .timeout_s = TIMEOUT_S};
-    if (!question_fill(&question, verb, call))
+    if (!request_fill(&question, verb, call))
         *status = CLI_USAGE;
     else
         *status = verb->repeats ? meta_members_change(&question) : ask(&question);

@@ -37,7 +37,7 @@ static void server_next(struct change *change) {
 
 // ANSWERS
 
-static void progress(struct change *change, const char *step) {
+static void progress_print(struct change *change, const char *step) {
     if (strcmp(change->step, step) == 0) return;
     snprintf(change->step, sizeof(change->step), "%s", step);
     fprintf(stderr, "geminga meta %s: %s\n", change->question->verb, change->step);
@@ -59,7 +59,7 @@ static int answer_read(struct change *change, const struct rt_http_response *res
                                ? "this server is of an older version: update it first"
                                : sentence_of(body, &arena);
     const bool asks_again = status == 202 || status >= 500;
-    if (status == 202) progress(change, sentence);
+    if (status == 202) progress_print(change, sentence);
     if (!asks_again && status != 200)
         fprintf(stderr, "geminga meta %s: refused: %s\n", change->question->verb, sentence);
     rt_arena_fini(&arena);
@@ -68,7 +68,7 @@ static int answer_read(struct change *change, const struct rt_http_response *res
     return status == 200 ? CLI_OK : REFUSED;
 }
 
-static int ask_once(struct change *change) {
+static int request_once(struct change *change) {
     const struct meta_question *question = change->question;
     const struct rt_http_client_request request = {.method = question->method,
                                                    .url = change->url,
@@ -82,7 +82,7 @@ static int ask_once(struct change *change) {
     if (err) {
         snprintf(text, sizeof(text), "%.200s does not answer: %s", answer.server,
                  http_err_text(err));
-        progress(change, text);
+        progress_print(change, text);
         server_next(change);
     }
     rt_http_response_fini(&answer.response);
@@ -101,10 +101,10 @@ int meta_members_change(const struct meta_question *question) {
     server_choose(&change, question->admin);
     struct rt_loop *loop = rt_machine_loop(change.machine, 0);
     uint64_t end_ns = rt_loop_clock(loop) + question->timeout_s * RT_NS_PER_S;
-    int status = ask_once(&change);
+    int status = request_once(&change);
     while (status < 0 && rt_loop_clock(loop) < end_ns) {
         cli_pause_now(change.machine, RT_RETRY_SHORT.first_ms);
-        status = ask_once(&change);
+        status = request_once(&change);
     }
     rt_real_close(change.machine);
     if (status >= 0) return status;

@@ -41,7 +41,7 @@ static void notice_print(const struct move *move, const char *text) {
     rt_buf_fini(&line);
 }
 
-static bool misused(const struct move *move, const char *text) {
+static bool misuse_report(const struct move *move, const char *text) {
     notice_print(move, text);
     return false;
 }
@@ -98,7 +98,7 @@ static bool argument_refuse(struct move *move, const char *argument, const struc
         names[i] = flags[i].name;
         if (strcmp(name, names[i]) != 0) continue;
         const char *fault = flags[i].is_given ? "takes no value" : "needs a value";
-        return misused(move, rt_arena_print(&move->arena, "%s %s", name, fault));
+        return misuse_report(move, rt_arena_print(&move->arena, "%s %s", name, fault));
     }
     cli_refuse_word(move->command, "flag", name, names, count);
     return false;
@@ -127,9 +127,9 @@ static int64_t number_parse(const char *text) {
 static bool numbers_check(const struct move *move) {
     int64_t servers = number_parse(move->servers);
     if (servers < 0 || servers > UINT8_MAX)
-        return misused(move, "--servers is the number of voting servers, from 1 to 255");
+        return misuse_report(move, "--servers is the number of voting servers, from 1 to 255");
     return number_parse(move->zxid_min) >= 0 ||
-           misused(move, "--min-zxid is a zxid, such as 0x300000a2f");
+           misuse_report(move, "--min-zxid is a zxid, such as 0x300000a2f");
 }
 
 static void move_init(struct move *move, const char *command, const struct cli_call *call) {
@@ -306,7 +306,7 @@ static struct meta_import_options import_options(struct move *move,
 }
 
 // The ports are probed first, so that a process that follows goes on if ZooKeeper does.
-static rt_err import_with(struct move *move, const struct meta_zoo_config *config) {
+static rt_err import_perform(struct move *move, const struct meta_zoo_config *config) {
     const struct meta_import_options options = import_options(move, config);
     struct meta_import *import = NULL;
     bool is_standalone = meta_import_is_standalone_now(move->machine, move->from[0].data_dir);
@@ -341,7 +341,7 @@ static int import_configure(struct move *move, const struct cli_call *call) {
     else if (move->config_file && cli_meta_addresses_check(config, &why))
         fprintf(stderr, "geminga %s: %s\n", move->command, why.text);
     else
-        status = import_with(move, config) ? CLI_FAILED : CLI_OK;
+        status = import_perform(move, config) ? CLI_FAILED : CLI_OK;
     meta_zoo_config_fini(config);
     rt_config_report_fini(&report);
     return status;
@@ -349,13 +349,13 @@ static int import_configure(struct move *move, const struct cli_call *call) {
 
 static bool import_flags_check(const struct move *move) {
     if (!move->config_file == !move->data_dir)
-        return misused(move,
-                       "give either --config with the zoo.cfg of the new server, or --data-dir");
+        return misuse_report(
+            move, "give either --config with the zoo.cfg of the new server, or --data-dir");
     if (move->checks + move->follows + move->finishes > 1)
-        return misused(move, "give only one of --check, --follow and --finish");
+        return misuse_report(move, "give only one of --check, --follow and --finish");
     if (move->follows && move->from_count > 1)
-        return misused(move, "--follow reads one server; give the others with --finish");
-    if (move->scratch && !move->checks) return misused(move, "--scratch belongs to --check");
+        return misuse_report(move, "--follow reads one server; give the others with --finish");
+    if (move->scratch && !move->checks) return misuse_report(move, "--scratch belongs to --check");
     return numbers_check(move);
 }
 
@@ -457,13 +457,13 @@ static bool has_duplicates(const struct meta_zk_dirs *dirs, size_t count) {
 }
 
 static bool export_flags_check(const struct move *move) {
-    if (!move->from_count || !move->to_count) return misused(move, "give --from and --to");
+    if (!move->from_count || !move->to_count) return misuse_report(move, "give --from and --to");
     if (has_duplicates(move->from, move->from_count) || has_duplicates(move->to, move->to_count))
-        return misused(move, "a directory is given twice");
+        return misuse_report(move, "a directory is given twice");
     for (size_t i = 0; i < move->to_count; i++) {
         const char *name = strstr(move->to[i].data_dir, "/" META_ZK_FOLDER);
         if (name && strlen(name) <= strlen("/" META_ZK_FOLDER "/"))
-            return misused(move, "--to is ZooKeeper's dataDir, without " META_ZK_FOLDER);
+            return misuse_report(move, "--to is ZooKeeper's dataDir, without " META_ZK_FOLDER);
     }
     return numbers_check(move);
 }

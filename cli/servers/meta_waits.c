@@ -37,17 +37,17 @@ struct probing {
     size_t count, open;
 };
 
-static void probe_opened(struct rt_conn *conn) {
+static void on_probe_open(struct rt_conn *conn) {
     rt_container_of(conn, struct probe, conn)->has_opened = true;
     rt_conn_close(conn, RT_OK);
 }
 
-static void probe_received(struct rt_conn *conn, const struct rt_frame *frame) {
+static void on_probe_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     (void)conn;  // it is closed before anything is read
     (void)frame;
 }
 
-static void probe_closed(struct rt_conn *conn, rt_err why) {
+static void on_probe_closed(struct rt_conn *conn, rt_err why) {
     struct probe *probe = rt_container_of(conn, struct probe, conn);
     *probe->result = probe->has_opened ? RT_OK : why;
     if (--probe->probing->open == 0) rt_latch_open(probe->probing->wait.done);
@@ -55,9 +55,9 @@ static void probe_closed(struct rt_conn *conn, rt_err why) {
 
 static void probes_begin(struct rt_task *task) {
     static const struct rt_conn_events events = {.name = "probe",
-                                                 .on_open = probe_opened,
-                                                 .on_frame = probe_received,
-                                                 .on_closed = probe_closed};
+                                                 .on_open = on_probe_open,
+                                                 .on_frame = on_probe_frame,
+                                                 .on_closed = on_probe_closed};
     const struct rt_stream_options options = {.framing = RT_FRAMES_RAW,
                                               .open_timeout_ms = PROBE_TIMEOUT_MS};
     struct probing *probing = rt_container_of(task, struct probing, wait.start);

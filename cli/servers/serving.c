@@ -32,9 +32,9 @@ static bool is_log_flag(const char *argument) {
 
 // Sorts the arguments into the configuration file, log flags, and keys of the server, which stay in
 // the source.
-static void arguments_sort(const struct cli_call *call, struct rt_config_source *source,
-                           const char **keys, struct rt_config_source *log,
-                           const char **log_flags) {
+static void arguments_split(const struct cli_call *call, struct rt_config_source *source,
+                            const char **keys, struct rt_config_source *log,
+                            const char **log_flags) {
     for (int i = 0; i < call->argc; i++) {
         const char *argument = call->argv[i];
         bool is_last = i + 1 == call->argc;
@@ -78,7 +78,7 @@ int cli_serve_from_file(const struct cli_call *call,
                               .lists_ports = call->lists_ports};
     struct rt_config_source log = {.environment = call->environment, .argv = log_flags};
     struct rt_config_report report = {0};
-    arguments_sort(call, &serving.source, keys, &log, log_flags);
+    arguments_split(call, &serving.source, keys, &log, log_flags);
     rt_err err = rt_config_load(&cli_log_options, &serving.log, &log, &report, NULL, NULL);
     if (err) cli_print_report(call->command->name, &report);
     bool is_wrong = err || mistyped_flag_refuse(call, &serving.source);
@@ -94,20 +94,20 @@ int cli_serve_from_file(const struct cli_call *call,
     return status;
 }
 
-static void watch_run(struct rt_task *task) {
+static void tls_watch_start(struct rt_task *task) {
     (void)task;
     rt_tls_expiry_watch(rt_loop_current());
 }
 
-static void unwatch_run(struct rt_task *task) {
+static void tls_watch_stop(struct rt_task *task) {
     (void)task;
     rt_tls_expiry_unwatch();
 }
 
 void cli_serve_until(struct rt_latch *stopped, struct rt_machine *machine) {
     struct rt_task watch, unwatch;
-    rt_task_init(&watch, watch_run, "server.watch");
-    rt_task_init(&unwatch, unwatch_run, "server.unwatch");
+    rt_task_init(&watch, tls_watch_start, "server.watch");
+    rt_task_init(&unwatch, tls_watch_stop, "server.unwatch");
     rt_real_call(machine->loops[0], &watch);
     rt_latch_wait(stopped);
     rt_real_call(machine->loops[0], &unwatch);

@@ -55,8 +55,8 @@ static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_
 
 // Most of the broker's keys limit parts of the machine's two pools (runtime/account.h), and then
 // only the pools count towards the sum.
-static void broker_fit(struct broker_config *config, const struct rt_config_source *source,
-                       uint64_t flight, uint64_t spare, struct rt_memory_plan *plan) {
+static void broker_memory_fit(struct broker_config *config, const struct rt_config_source *source,
+                              uint64_t flight, uint64_t spare, struct rt_memory_plan *plan) {
     const uint64_t state = config->state_bytes ? (uint64_t)config->state_bytes
                                                : rt_memory_for_state(plan->limit_bytes) + spare;
     const struct rt_memory_key keys[] = {
@@ -115,7 +115,7 @@ void cli_size_broker(struct broker_config *config, const struct rt_config_source
                      struct rt_config_report *report) {
     struct rt_memory_plan plan = plan_begin();
     plan.bytes = rt_memory_share(plan.limit_bytes, RT_HOST_BUDGET_BYTES);
-    broker_fit(config, source, plan.bytes, spare_bytes(plan.limit_bytes), &plan);
+    broker_memory_fit(config, source, plan.bytes, spare_bytes(plan.limit_bytes), &plan);
     rt_memory_plan_finish(&plan, report);
 }
 
@@ -142,7 +142,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
                                             .environment = source->environment};
     struct rt_memory_plan plan = plan_begin();
     rt_config_fit_memory(&standalone_options, config, source, own, &plan);
-    broker_fit(broker, &shared, config->memory_bytes, 0, &plan);
+    broker_memory_fit(broker, &shared, config->memory_bytes, 0, &plan);
     rt_config_fit_memory(&bookie_options, bookie, &shared, of_bookies, &plan);
     frame_size_raise(bookie, broker->message_size_max > broker->entry_size_max
                                  ? broker->message_size_max

@@ -366,7 +366,7 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
     if (err) return err;
     home_name(node, machine, options->data_dir);
     options->broker->process.home = node->home;
-    standalone_bookie_make_room_now(machine, options->bookie, options->data_dir);
+    standalone_bookie_release_reserve_now(machine, options->bookie, options->data_dir);
     err = http_open(node, options, why);
     if (!err) err = meta_open(node, options, why);
     if (err)

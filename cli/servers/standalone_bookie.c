@@ -29,7 +29,7 @@ static void directory_set(char **text, const struct standalone_bookie_options *o
     rt_buf_fini(&path);
 }
 
-static void smaller_defaults(struct bookie_values *values) {
+static void defaults_shrink(struct bookie_values *values) {
     struct bookie_values standard = {0};
     rt_config_defaults(&bookie_options, &standard);
     if (values->journal_segment_mb == standard.journal_segment_mb)
@@ -44,7 +44,7 @@ static rt_err config_fill(struct standalone_bookie *bookie,
     struct bookie_values *values = &bookie->config.values;
     rt_config_defaults(&bookie_options, values);
     rt_config_copy(&bookie_options, values, options->values);
-    smaller_defaults(values);
+    defaults_shrink(values);
     values->port = options->port;
     bookie->has_no_port = options->has_no_port;
     char id[32] = "standalone";
@@ -81,8 +81,9 @@ static struct standalone_bookie_options early_options(const struct bookie_values
                                               .meta = "127.0.0.1:2181"};
 }
 
-void standalone_bookie_make_room_now(struct rt_machine *machine, const struct bookie_values *values,
-                                     const char *data_dir) {
+void standalone_bookie_release_reserve_now(struct rt_machine *machine,
+                                           const struct bookie_values *values,
+                                           const char *data_dir) {
     const struct standalone_bookie_options options = early_options(values, data_dir);
     struct standalone_bookie *bookie = RT_NEW(struct standalone_bookie);
     struct rt_why why = {{0}};
@@ -113,46 +114,48 @@ static rt_err client_open(struct standalone_bookie *bookie, struct rt_why *why) 
 // SALVAGE. Metadata that has lost its last changes would give the ids of ledgers on the bookie to
 // new ledgers. So ids are drawn, as clients do it, until they are above all of these.
 
-static void id_draw(struct standalone_bookie *bookie);
+static void id_allocate(struct standalone_bookie *bookie);
 
-static void id_parent_made(struct meta_client_op *op, rt_err err,
-                           const struct proto_zk_reply *reply) {
+static void on_id_parent_created(struct meta_client_op *op, rt_err err,
+                                 const struct proto_zk_reply *reply) {
     struct standalone_bookie *bookie = rt_container_of(op, struct standalone_bookie, id_op);
     (void)reply;
     if (bookie->closed) return;
     if (err) return bookie->failed(bookie, err, "/ledgers/idgen cannot be created");
-    id_draw(bookie);
+    id_allocate(bookie);
 }
 
-static void id_drawn(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_id_allocated(struct meta_client_op *op, rt_err err,
+                            const struct proto_zk_reply *reply) {
     enum { DIGITS = 10 };
     struct standalone_bookie *bookie = rt_container_of(op, struct standalone_bookie, id_op);
     int64_t id = 0;
     if (bookie->closed) return;
     if (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE)
         return meta_client_create(bookie->client, op, RT_BYTES_LITERAL("/ledgers/idgen"),
-                                  (struct rt_bytes){0}, 0, NULL, id_parent_made);
+                                  (struct rt_bytes){0}, 0, NULL, on_id_parent_created);
     if (err) return bookie->failed(bookie, err, "no ledger id can be drawn");
     struct rt_bytes path = reply->body.path;
     for (size_t i = path.size - DIGITS; i < path.size; i++) id = 10 * id + (path.data[i] - '0');
     if (id > bookie_node_last_ledger(bookie->node)) return bookie->serving(bookie);
-    if (bookie->has_drawn) return id_draw(bookie);
+    if (bookie->has_drawn) return id_allocate(bookie);
     bookie->has_drawn = true;
     bookie->lost_ranges++;
     printf("ledgers are lost with their metadata first_ledger=%" PRId64 " last_ledger=%" PRId64
            "\n",
            id, bookie_node_last_ledger(bookie->node));
-    id_draw(bookie);
+    id_allocate(bookie);
 }
 
-static void id_draw(struct standalone_bookie *bookie) {
+static void id_allocate(struct standalone_bookie *bookie) {
     meta_client_create(bookie->client, &bookie->id_op, RT_BYTES_LITERAL("/ledgers/idgen/ID-"),
-                       (struct rt_bytes){0}, PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, id_drawn);
+                       (struct rt_bytes){0}, PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL,
+                       on_id_allocated);
 }
 
 // THE BOOKIE
 
-static void node_serving(struct bookie_node *node) {
+static void on_node_serving(struct bookie_node *node) {
     struct standalone_bookie *bookie =
         rt_container_of(bookie_node_owner(node), struct standalone_bookie, owner);
     struct rt_why why = {{0}};
@@ -161,16 +164,16 @@ static void node_serving(struct bookie_node *node) {
         return bookie->serving(bookie);
     rt_err err = client_open(bookie, &why);
     if (err) return bookie->failed(bookie, err, why.text);
-    id_draw(bookie);
+    id_allocate(bookie);
 }
 
-static void node_failed(struct bookie_node *node, rt_err err, const char *what) {
+static void on_node_failed(struct bookie_node *node, rt_err err, const char *what) {
     struct standalone_bookie *bookie =
         rt_container_of(bookie_node_owner(node), struct standalone_bookie, owner);
     bookie->failed(bookie, err, what);
 }
 
-static void node_lost(struct bookie_node *node, const char *what) {
+static void on_data_lost(struct bookie_node *node, const char *what) {
     rt_container_of(bookie_node_owner(node), struct standalone_bookie, owner)->lost_ranges++;
     printf("%s\n", what);
 }
@@ -192,39 +195,40 @@ static void node_open(struct standalone_bookie *bookie) {
                                                 .metric_labels = (const char *)bookie->labels.data,
                                                 .host = bookie->config.values.advertised_address,
                                                 .has_no_port = bookie->has_no_port,
-                                                .failed = node_failed,
-                                                .serving = node_serving,
-                                                .lost = bookie->config.salvages ? node_lost : NULL,
+                                                .failed = on_node_failed,
+                                                .serving = on_node_serving,
+                                                .lost =
+                                                    bookie->config.salvages ? on_data_lost : NULL,
                                                 .owner = &bookie->owner};
     ledger_repairer_init(&bookie->repairer, bookie->loop, &repairer);
     rt_err err = bookie_node_open_now(bookie->machine, &options, &bookie->node, &why);
     if (err) bookie->failed(bookie, err, why.text);
 }
 
-static void all_closed(struct standalone_bookie *bookie) {
+static void close_complete(struct standalone_bookie *bookie) {
     rt_free(bookie->meta);
     rt_buf_fini(&bookie->labels);
     bookie_config_fini(&bookie->config);
     rt_defer(bookie->loop, bookie->closed);
 }
 
-static void client_closed(struct rt_task *task) {
+static void on_client_closed(struct rt_task *task) {
     struct standalone_bookie *bookie =
         rt_container_of(task, struct standalone_bookie, client_closed);
     bookie->client = NULL;
     if (bookie->closed)
-        all_closed(bookie);
+        close_complete(bookie);
     else
         node_open(bookie);
 }
 
 static void client_close(struct standalone_bookie *bookie) {
-    rt_task_init(&bookie->client_closed, client_closed, "standalone.bookie_made");
+    rt_task_init(&bookie->client_closed, on_client_closed, "standalone.bookie_made");
     meta_client_close(bookie->client, &bookie->client_closed);
 }
 
 // RT_EEXIST means that the cluster was created by an earlier start.
-static void layout_made(struct bookie_layout *layout, rt_err err, const char *why) {
+static void on_layout_created(struct bookie_layout *layout, rt_err err, const char *why) {
     struct standalone_bookie *bookie = rt_container_of(layout, struct standalone_bookie, layout);
     bookie->is_making = false;
     if (bookie->closed) return;  // standalone_bookie_close is already closing the client
@@ -254,7 +258,7 @@ void standalone_bookie_start(struct standalone_bookie *bookie, struct rt_machine
     }
     bookie->is_making = true;
     bookie->layout = (struct bookie_layout){
-        .client = bookie->client, .root = bookie->config.root, .done = layout_made};
+        .client = bookie->client, .root = bookie->config.root, .done = on_layout_created};
     bookie_layout_make(&bookie->layout, machine);
 }
 
@@ -262,19 +266,19 @@ uint16_t standalone_bookie_port(const struct standalone_bookie *bookie) {
     return bookie->node ? bookie_node_port(bookie->node) : 0;
 }
 
-static void repairer_closed(struct rt_task *task) {
+static void on_repairer_closed(struct rt_task *task) {
     struct standalone_bookie *bookie = rt_container_of(task, struct standalone_bookie, node_closed);
     if (bookie->client)  // that of a salvage
         client_close(bookie);
     else
-        all_closed(bookie);
+        close_complete(bookie);
 }
 
 // The metadata server is still running, so closing the repairer does not wait forever.
-static void node_closed(struct rt_task *task) {
+static void on_node_closed(struct rt_task *task) {
     struct standalone_bookie *bookie = rt_container_of(task, struct standalone_bookie, node_closed);
     bookie->node = NULL;
-    rt_task_init(&bookie->node_closed, repairer_closed, "standalone.repairer_closed");
+    rt_task_init(&bookie->node_closed, on_repairer_closed, "standalone.repairer_closed");
     ledger_repairer_close(&bookie->repairer, &bookie->node_closed);
 }
 
@@ -283,12 +287,12 @@ void standalone_bookie_close(struct standalone_bookie *bookie, struct rt_loop *l
     bookie->loop = loop;
     bookie->closed = closed;
     if (bookie->node) {
-        rt_task_init(&bookie->node_closed, node_closed, "standalone.bookie_closed");
+        rt_task_init(&bookie->node_closed, on_node_closed, "standalone.bookie_closed");
         bookie_node_close(bookie->node, &bookie->node_closed);
     } else if (bookie->client) {
-        // If the client is already being closed, client_closed continues when it sees `closed`.
+        // If the client is already being closed, on_client_closed continues when it sees `closed`.
         if (bookie->is_making) client_close(bookie);
     } else {
-        all_closed(bookie);
+        close_complete(bookie);
     }
 }

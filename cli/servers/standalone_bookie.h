@@ -55,7 +55,8 @@ void standalone_bookie_close(struct standalone_bookie *bookie, struct rt_loop *l
 
 // Releases the reserve of the first bookie if the disk is full. The metadata server starts before
 // the bookie, and needs space too. Blocks.
-void standalone_bookie_make_room_now(struct rt_machine *machine, const struct bookie_values *values,
-                                     const char *data_dir);
+void standalone_bookie_release_reserve_now(struct rt_machine *machine,
+                                           const struct bookie_values *values,
+                                           const char *data_dir);
 
 #endif

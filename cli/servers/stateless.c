@@ -40,7 +40,7 @@ struct process {
 // STOPPING
 
 // The main thread frees the latch, so it is opened only once.
-static void end(struct process *p, bool is_closed) {
+static void process_end(struct process *p, bool is_closed) {
     if (p->is_over) return;
     p->is_over = true;
     p->is_closed = is_closed;
@@ -51,19 +51,19 @@ static void on_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_timer_cancel(&p->limit);
     rt_log_info(p->server->name, "stopped");
-    end(p, true);
+    process_end(p, true);
 }
 
-static void on_limit(struct rt_timer *timer) {
+static void on_stop_timeout(struct rt_timer *timer) {
     struct process *p = rt_container_of(timer, struct process, limit);
     rt_log_warn(p->server->name, "stopped before everything was closed");
-    end(p, false);
+    process_end(p, false);
 }
 
 static void on_stop(struct rt_signals *signals, int number) {
     struct process *p = rt_container_of(signals, struct process, signals);
     rt_log_info(p->server->name, "stopping signal=%d", number);
-    rt_timer_init(&p->limit, p->machine->loops[0], on_limit, "server.limit");
+    rt_timer_init(&p->limit, p->machine->loops[0], on_stop_timeout, "server.limit");
     rt_timer_after(&p->limit, (p->config->shutdown_ms + CLOSING_SPARE_MS) * RT_NS_PER_MS);
     rt_task_init(&p->closed, on_closed, "server.closed");
     p->server->close(p->state, &p->closed);
@@ -75,7 +75,7 @@ static void on_reload(struct rt_signals *signals) {
 
 // RUNNING
 
-static void start_run(struct rt_task *task) {
+static void on_start(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, start);
     const struct broker_config *config = p->config;
     const char *host =
@@ -101,7 +101,7 @@ static rt_err serve(struct process *p) {
     p->stopped = rt_latch_new();
     p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
     rt_real_start(p->machine);
-    rt_task_init(&p->start, start_run, p->server->name);
+    rt_task_init(&p->start, on_start, p->server->name);
     rt_real_call(p->machine->loops[0], &p->start);
     if (p->err) return p->err;
     ready_print(p);
@@ -116,7 +116,7 @@ static rt_err serve(struct process *p) {
     return RT_OK;
 }
 
-static void open_ports_tell(const struct process *p, bool is_rehearsal) {
+static void open_ports_report(const struct process *p, bool is_rehearsal) {
     struct cli_open_ports ports = {0};
     p->server->list_open_ports(p->state, &ports);
     if (is_rehearsal)
@@ -156,7 +156,7 @@ static void changed_defaults_log(const struct process *p, const struct rt_config
     cli_keys_close(&keys);
 }
 
-static rt_err run(struct process *p, const struct rt_config_source *source) {
+static rt_err server_run(struct process *p, const struct rt_config_source *source) {
     rt_err err = p->server->settle(p->state, &p->config, &p->why);
     if (!err) err = lending_check(p, source);
     if (!err) err = cli_log_open(source, &p->log, &p->why);
@@ -175,7 +175,7 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
     }
     err = p->server->open(p->state, p->machine, &p->why);
     if (!err && (!cli_is_rehearsal(source) || cli_lists_ports(source)))
-        open_ports_tell(p, cli_is_rehearsal(source));
+        open_ports_report(p, cli_is_rehearsal(source));
     return err || cli_is_rehearsal(source) ? err : serve(p);
 }
 
@@ -190,7 +190,7 @@ int cli_serve_stateless(const struct cli_stateless_server *server,
         cli_print_report(p->server->name, &p->report);
         return CLI_USAGE;
     }
-    if (run(p, source)) {
+    if (server_run(p, source)) {
         fprintf(stderr, "geminga %s: %s\n", server->name, p->why.text);
         return CLI_FAILED;
     }

@@ -116,7 +116,7 @@ static void on_credentials(struct client_credentials_request *request, rt_err er
     call_end(&self->task);
 }
 
-static void source_ask(struct rt_task *task) {
+static void source_request(struct rt_task *task) {
     struct http_credentials *self = rt_container_of(task, struct http_credentials, task);
     client_credentials_get(self->source, &self->request, on_credentials);
 }
@@ -125,7 +125,7 @@ rt_err http_credentials_print(struct http_credentials *credentials, struct rt_bu
                               struct rt_why *why) {
     credentials->headers = headers;
     credentials->why = why;
-    call_wait(credentials, source_ask);
+    call_wait(credentials, source_request);
     return credentials->err;
 }
 

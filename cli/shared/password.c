@@ -8,8 +8,8 @@
 
 enum { FILE_SIZE_MAX = 64 << 10 };
 
-static rt_err line_take(struct rt_buf *text, struct rt_arena *arena, const char **password,
-                        struct rt_why *why) {
+static rt_err first_line_parse(struct rt_buf *text, struct rt_arena *arena, const char **password,
+                               struct rt_why *why) {
     const uint8_t *end = text->size ? memchr(text->data, '\n', text->size) : NULL;
     struct rt_bytes line = RT_BYTES(text->data, end ? (size_t)(end - text->data) : text->size);
     if (!line.size) return rt_why_set(why, RT_EINVAL, "the password is empty");
@@ -24,7 +24,7 @@ static rt_err password_get(const char *file, const char *prompt, struct rt_arena
     struct rt_buf text = {0};
     rt_err err = file[0] ? rt_text_file_read(file, FILE_SIZE_MAX, &text, why)
                          : rt_terminal_ask_secret(prompt, &text, why);
-    if (!err) err = line_take(&text, arena, password, why);
+    if (!err) err = first_line_parse(&text, arena, password, why);
     rt_buf_fini(&text);
     return err;
 }

@@ -51,8 +51,8 @@ struct conf {
     struct rt_buf path, service_url;
 };
 
-static bool conf_take(struct rt_config_extra *extra, const char *key, const char *value,
-                      struct rt_why *why) {
+static bool conf_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
+                            struct rt_why *why) {
     struct conf *conf = rt_container_of(extra, struct conf, extra);
     (void)why;
     if (strcmp(key, "brokerServiceUrl") == 0 && value[0] && !conf->service_url.size)
@@ -147,7 +147,7 @@ int pulsar_config_load(const struct cli_call *call, const char *command,
     const struct rt_option_table *table = call->command->options;
     const char **arguments = rt_alloc_zero((size_t)call->argc + 1, sizeof(*arguments));
     struct rt_config_report report = {.errors = 0};
-    struct conf conf = {.extra.take = conf_take};
+    struct conf conf = {.extra.take = conf_key_accept};
     struct rt_arena arena = {0};
     // `geminga context save` has these options too, but must not inherit from another context.
     bool connects = call->command != &cli_command_context &&
@@ -238,7 +238,7 @@ static const char system_trust[] = "/etc/ssl/certs/ca-certificates.crt";
 
 // RUNNING
 
-static void closed_run(struct rt_task *task) {
+static void on_closed(struct rt_task *task) {
     struct pulsar_run *run = rt_container_of(task, struct pulsar_run, closed);
     rt_latch_open(run->over);
 }
@@ -270,7 +270,7 @@ static void on_stop(struct rt_signals *signals, int signal_number) {
 }
 
 // Explains a failure to connect that no retry will fix. Returns false for other failures.
-static bool lasting_trouble_explain(const struct pulsar_run *run, struct rt_why *why) {
+static bool permanent_trouble_explain(const struct pulsar_run *run, struct rt_why *why) {
     rt_err err = client_first_contact_error(run->client);
     struct rt_tls_failure tls = rt_tls_last_failure();
     const char *url = run->access->service_url;
@@ -298,7 +298,7 @@ static void trouble_watch(struct rt_timer *timer) {
     const char *trouble = client_trouble(run->client);
     uint64_t now_ns = rt_loop_now(run->loop);
     struct rt_why why = {{0}};
-    bool is_lasting = lasting_trouble_explain(run, &why);
+    bool is_lasting = permanent_trouble_explain(run, &why);
     if (is_lasting && !strchr(run->access->service_url, ',')) {
         pulsar_complain(run->command, "%s", why.text);
         run->has_given_up = true;
@@ -313,7 +313,7 @@ static void trouble_watch(struct rt_timer *timer) {
     rt_timer_after(timer, TROUBLE_POLL_MS * RT_NS_PER_MS);
 }
 
-static void start_run(struct rt_task *task) {
+static void on_start(struct rt_task *task) {
     struct pulsar_run *run = rt_container_of(task, struct pulsar_run, task);
     struct rt_why why = {{0}};
     struct client_options options = {.service_url = run->access->service_url,
@@ -373,8 +373,8 @@ int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_
     run->loop = rt_machine_loop(run->machine, 0);
     run->over = rt_latch_new();
     run->signals.on_stop = on_stop;
-    rt_task_init(&run->closed, closed_run, "cli closed");
-    rt_task_init(&run->task, start_run, "cli start");
+    rt_task_init(&run->closed, on_closed, "cli closed");
+    rt_task_init(&run->task, on_start, "cli start");
     rt_real_start(run->machine);
     rt_post(run->loop, &run->task);
     rt_signals_start(&run->signals, run->loop);

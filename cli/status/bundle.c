@@ -38,25 +38,25 @@ struct bundle {
 
 // PARTS
 
-static void part_add(struct bundle *self, const char *name, struct rt_bytes content) {
+static void file_add(struct bundle *self, const char *name, struct rt_bytes content) {
     bundle_tar_add(&self->tar, rt_arena_print(&self->arena, FOLDER "%s", name), content,
                    self->time_s);
 }
 
-static void part_miss(struct bundle *self, const char *name, const char *reason) {
+static void missing_record(struct bundle *self, const char *name, const char *reason) {
     rt_buf_print(&self->missing, "%s: %s\n", name, reason);
 }
 
 // Adds a JSON file to the archive, and takes over `value`. If that is NULL, records the part as
 // missing because of `reason`.
 static void json_add(struct bundle *self, const char *name, json_t *value, const char *reason) {
-    if (!value) return part_miss(self, name, reason);
+    if (!value) return missing_record(self, name, reason);
     json_t *masked = bundle_mask_json(value);
     const size_t flags = JSON_INDENT(2) | JSON_REAL_PRECISION(15);
     const size_t size = json_dumpb(masked, NULL, 0, flags);
     char *dump = rt_alloc(size + 1);
     dump[json_dumpb(masked, dump, size, flags)] = '\n';
-    part_add(self, name, RT_BYTES(dump, size + 1));
+    file_add(self, name, RT_BYTES(dump, size + 1));
     rt_free(dump);
     json_decref(masked);
     json_decref(value);
@@ -115,17 +115,17 @@ static void command_add(struct bundle *self, const char *name, struct rt_child *
     if (strstr(name, ".json"))
         json_add(self, name, object_parse(rt_buf_bytes(&output)), reason);
     else if (err || !output.size)
-        part_miss(self, name, reason);
+        missing_record(self, name, reason);
     else
-        part_add(self, name, rt_buf_bytes(&output));
+        file_add(self, name, rt_buf_bytes(&output));
     rt_buf_fini(&output);
 }
 
 // REQUESTS
 
 // Asks each server for each of the targets. Returns the exchanges by server, then by target.
-static struct http_exchange *servers_ask(struct bundle *self, json_t *urls,
-                                         const char *const *targets, size_t target_count) {
+static struct http_exchange *servers_query(struct bundle *self, json_t *urls,
+                                           const char *const *targets, size_t target_count) {
     const size_t count = json_object_size(urls) * target_count;
     struct http_exchange *all = rt_arena_zero(&self->arena, count + 1, sizeof(*all)), *next = all;
     const char *url;
@@ -201,8 +201,8 @@ static void brokers_add(struct bundle *self, const json_t *load, const json_t *k
         if (strncmp(url, "https:", strlen("https:")) != 0) url = "";
         if (!is_secure && plain[0]) url = plain;
         if (!json_object_get(known, id) && !url_add(self, self->brokers, url, true))
-            part_miss(self, rt_arena_print(&self->arena, "broker %s", id),
-                      "it has no address that fits --admin-url");
+            missing_record(self, rt_arena_print(&self->arena, "broker %s", id),
+                           "it has no address that fits --admin-url");
     }
 }
 
@@ -211,7 +211,7 @@ static void cluster_add(struct bundle *self) {
     enum { VIEW, LOAD, BACKUPS, TARGETS };
     static const char *const targets[TARGETS] = {
         "/admin/v2/brokers/reachability", "/admin/v2/brokers/load-report", "/admin/v2/backups"};
-    struct http_exchange *all = servers_ask(self, self->brokers, targets, TARGETS);
+    struct http_exchange *all = servers_query(self, self->brokers, targets, TARGETS);
     json_t *known = json_object(), *load = NULL, *backups = NULL;
     for (const struct http_exchange *at = all; at->request.url; at += TARGETS) {
         json_t *view = answer_of(&at[VIEW]);
@@ -223,8 +223,8 @@ static void cluster_add(struct bundle *self) {
     }
     json_add(self, "backups.json", backups, failure_of(self, &all[BACKUPS]));
     if (!json_object_size(json_object_get(load, "brokers")))
-        part_miss(self, "brokers that --admin-url does not name",
-                  load ? "none is registered" : failure_of(self, &all[LOAD]));
+        missing_record(self, "brokers that --admin-url does not name",
+                       load ? "none is registered" : failure_of(self, &all[LOAD]));
     exchanges_fini(all);
     brokers_add(self, load, known);
     json_decref(load);
@@ -250,27 +250,28 @@ static void metrics_add(struct bundle *self, const char *folder,
     struct rt_arena *arena = &self->arena;
     struct rt_buf metrics = {0}, text = {0};
     if (!has_succeeded(exchange))
-        return part_miss(self, rt_arena_print(arena, "%s/ version, metrics and warnings", folder),
-                         failure_of(self, exchange));
+        return missing_record(self,
+                              rt_arena_print(arena, "%s/ version, metrics and warnings", folder),
+                              failure_of(self, exchange));
     rt_buf_print(&metrics, "\n");  // so that each line follows a line feed
     bundle_mask_metrics(rt_buf_bytes(&exchange->answer.response.body), &metrics);
     const struct rt_bytes all = rt_buf_bytes(&metrics);
-    part_add(self, rt_arena_print(arena, "%s/metrics.txt", folder),
+    file_add(self, rt_arena_print(arena, "%s/metrics.txt", folder),
              RT_BYTES(all.data + 1, all.size - 1));
     const char *name = rt_arena_print(arena, "%s/version.txt", folder);
     if (series_append(all, "\ngeminga_build_info{", &text))
-        part_add(self, name, rt_buf_bytes(&text));
+        file_add(self, name, rt_buf_bytes(&text));
     else
-        part_miss(self, name, "the metrics do not tell it");
+        missing_record(self, name, "the metrics do not tell it");
     rt_buf_clear(&text);
     name = rt_arena_print(arena, "%s/warnings.txt", folder);
     rt_buf_print(&text, "# Events, and when each was last logged, in seconds since 1970.\n");
     series_append(all, "\ngeminga_log_event_time_seconds{", &text);
     if (memmem(all.data, all.size, "\ngeminga_log_warnings_total ",
                strlen("\ngeminga_log_warnings_total ")))
-        part_add(self, name, rt_buf_bytes(&text));
+        file_add(self, name, rt_buf_bytes(&text));
     else
-        part_miss(self, name, "this release does not tell them");
+        missing_record(self, name, "this release does not tell them");
     rt_buf_fini(&text);
     rt_buf_fini(&metrics);
 }
@@ -292,7 +293,7 @@ static void servers_add(struct bundle *self) {
         "/commands/configuration"};
     json_t *urls = json_copy(self->brokers);
     json_object_update_missing(urls, self->others);
-    struct http_exchange *all = servers_ask(self, urls, targets, TARGETS);
+    struct http_exchange *all = servers_query(self, urls, targets, TARGETS);
     for (const struct http_exchange *at = all; at->request.url; at += TARGETS) {
         const char *folder = folder_of(self, (size_t)(at - all) / TARGETS + 1, at->request.url);
         json_t *config = NULL;
@@ -302,8 +303,8 @@ static void servers_add(struct bundle *self) {
         metrics_add(self, folder, &at[METRICS]);
     }
     if (!json_object_size(self->others) && !self->is_standalone)
-        part_miss(self, "bookies and metadata servers, unless they are part of a standalone",
-                  "--servers does not name them");
+        missing_record(self, "bookies and metadata servers, unless they are part of a standalone",
+                       "--servers does not name them");
     exchanges_fini(all);
     json_decref(urls);
 }
@@ -349,12 +350,12 @@ static int request_check(struct bundle *self) {
     return err ? file_fail(path, err) : CLI_OK;
 }
 
-static void login_make(struct bundle *self) {
+static void login_build(struct bundle *self) {
     struct rt_buf headers = {0};
     struct rt_why why = {{0}};
     if (http_credentials_print(self->session.credentials, &headers, &why)) {
         pulsar_complain(command_name, "%s", why.text);
-        part_miss(self, "the login", "no token could be had");
+        missing_record(self, "the login", "no token could be had");
     }
     self->login = rt_arena_text(&self->arena, rt_buf_bytes(&headers));
     rt_buf_fini(&headers);
@@ -370,7 +371,7 @@ static int archive_write(struct bundle *self) {
     int result = admin_session_open(&self->session, command_name, &self->access);
     if (!result) {
         self->time_s = rt_machine_wall_ns(self->session.machine) / RT_NS_PER_S;
-        login_make(self);
+        login_build(self);
         cluster_add(self);
         servers_add(self);
     }
@@ -378,7 +379,7 @@ static int archive_write(struct bundle *self) {
     command_add(self, "status.json", &status);
     command_add(self, "region-status.json", &region);
     if (result) return result;
-    part_add(self, "missing.txt", rt_buf_bytes(&self->missing));
+    file_add(self, "missing.txt", rt_buf_bytes(&self->missing));
     bundle_tar_end(&self->tar);
     rt_err err = file_write(self->session.machine, path, rt_buf_bytes(&self->tar));
     admin_session_close(&self->session);

@@ -56,7 +56,7 @@ void bundle_mask_metrics(struct rt_bytes text, struct rt_buf *out) {
     }
 }
 
-static bool names_secret(const char *name) {
+static bool is_secret_name(const char *name) {
     static const char *const parts[] = {"passw", "secret",      "credential",
                                         "param", "superDigest", "basicAuthConf"};
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
@@ -99,7 +99,7 @@ json_t *bundle_mask_json(json_t *value) {
     json_t *copy = json_is_array(value) ? json_array() : json_object();
     json_array_foreach(value, i, item) json_array_append_new(copy, bundle_mask_json(item));
     json_object_foreach(value, name, item) {
-        const bool is_secret = names_secret(name) && !is_switch(item);
+        const bool is_secret = is_secret_name(name) && !is_switch(item);
         json_object_set_new(copy, name, is_secret ? json_string(MASK) : bundle_mask_json(item));
     }
     return copy;

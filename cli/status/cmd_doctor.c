@@ -39,7 +39,7 @@ static const struct rt_option options[] = {
 static const struct rt_option_table table = {
     .name = "doctor", .options = options, .count = sizeof(options) / sizeof(options[0])};
 
-void doctor_fact(const char *name, const char *format, ...) {
+void doctor_fact_print(const char *name, const char *format, ...) {
     va_list args;
     va_start(args, format);
     printf("  %-18s ", name);
@@ -60,10 +60,10 @@ void doctor_warn(struct doctor *doctor, const char *format, ...) {
 
 static void show_program(void) {
     printf("program\n");
-    doctor_fact("version", "%s", cli_version());
-    doctor_fact("libraries", "nng %s, RocksDB %s", rt_version_nng(), rt_version_rocksdb());
-    doctor_fact("compiler", "%s", rt_version_compiler());
-    doctor_fact("CRC32C", "%s", rt_crc32c_implementation());
+    doctor_fact_print("version", "%s", cli_version());
+    doctor_fact_print("libraries", "nng %s, RocksDB %s", rt_version_nng(), rt_version_rocksdb());
+    doctor_fact_print("compiler", "%s", rt_version_compiler());
+    doctor_fact_print("CRC32C", "%s", rt_crc32c_implementation());
 }
 
 static int examine(const struct doctor_config *config, bool has_node) {

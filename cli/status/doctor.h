@@ -12,7 +12,7 @@ struct doctor {
     unsigned warnings;
 };
 
-void doctor_fact(const char *name, const char *format, ...) RT_PRINTF(2, 3);
+void doctor_fact_print(const char *name, const char *format, ...) RT_PRINTF(2, 3);
 void doctor_warn(struct doctor *doctor, const char *format, ...) RT_PRINTF(2, 3);
 
 void doctor_host(struct doctor *doctor);

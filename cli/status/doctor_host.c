@@ -49,19 +49,20 @@ void doctor_host(struct doctor *doctor) {
     struct rt_host host;
     rt_host_look(&host);
     printf("computer\n");
-    doctor_fact("kernel", "%s", host.kernel);
-    doctor_fact("cores", "%u, usable %u", host.cpus_online, host.cpus_usable);
-    doctor_fact("memory", "%" PRIu64 " MiB, available %" PRIu64 " MiB", mib(host.memory_bytes),
-                mib(host.memory_available_bytes));
+    doctor_fact_print("kernel", "%s", host.kernel);
+    doctor_fact_print("cores", "%u, usable %u", host.cpus_online, host.cpus_usable);
+    doctor_fact_print("memory", "%" PRIu64 " MiB, available %" PRIu64 " MiB",
+                      mib(host.memory_bytes), mib(host.memory_available_bytes));
     if (host.memory_limit_bytes) {
-        doctor_fact("memory limit", "%" PRIu64 " MiB (control group)",
-                    mib(host.memory_limit_bytes));
+        doctor_fact_print("memory limit", "%" PRIu64 " MiB (control group)",
+                          mib(host.memory_limit_bytes));
     } else {
-        doctor_fact("memory limit", "none");
+        doctor_fact_print("memory limit", "none");
     }
-    doctor_fact("swap", "%" PRIu64 " MiB", mib(host.swap_bytes));
-    doctor_fact("open files", "%" PRIu64 ", at most %" PRIu64, host.files_soft, host.files_hard);
-    doctor_fact("huge pages", "%s", host.huge_pages[0] ? host.huge_pages : "unknown");
+    doctor_fact_print("swap", "%" PRIu64 " MiB", mib(host.swap_bytes));
+    doctor_fact_print("open files", "%" PRIu64 ", at most %" PRIu64, host.files_soft,
+                      host.files_hard);
+    doctor_fact_print("huge pages", "%s", host.huge_pages[0] ? host.huge_pages : "unknown");
     warn_about_host(doctor, &host);
 }
 
@@ -117,8 +118,8 @@ void doctor_disk(struct doctor *doctor, const char *data_dir) {
     char path[PATH_SIZE];
     nearest_directory(doctor, data_dir, path, sizeof(path));
     printf("disk\n");
-    doctor_fact("directory", "%s%s", path,
-                strcmp(path, data_dir) == 0 ? "" : " (nearest existing directory)");
+    doctor_fact_print("directory", "%s%s", path,
+                      strcmp(path, data_dir) == 0 ? "" : " (nearest existing directory)");
     struct rt_host_disk disk;
     struct rt_why why = {{0}};
     rt_err err = rt_host_try_disk(path, &disk, &why);
@@ -126,14 +127,14 @@ void doctor_disk(struct doctor *doctor, const char *data_dir) {
         doctor_warn(doctor, "%s", why.text);
         return;
     }
-    doctor_fact("file system", "%s, %" PRIu64 " MiB, free %" PRIu64 " MiB", disk.file_system,
-                mib(disk.total_bytes), mib(disk.free_bytes));
-    doctor_fact("direct I/O", "%s", disk.has_direct ? "yes" : "no");
-    doctor_fact("sync of 4 KiB", "median %" PRIu64 " us, worst of %u %" PRIu64 " us",
-                disk.sync_4k_median_ns / RT_NS_PER_US, disk.syncs,
-                disk.sync_4k_worst_ns / RT_NS_PER_US);
-    doctor_fact("sync of 64 KiB", "median %" PRIu64 " us, worst of %u %" PRIu64 " us",
-                disk.sync_64k_median_ns / RT_NS_PER_US, disk.syncs,
-                disk.sync_64k_worst_ns / RT_NS_PER_US);
+    doctor_fact_print("file system", "%s, %" PRIu64 " MiB, free %" PRIu64 " MiB", disk.file_system,
+                      mib(disk.total_bytes), mib(disk.free_bytes));
+    doctor_fact_print("direct I/O", "%s", disk.has_direct ? "yes" : "no");
+    doctor_fact_print("sync of 4 KiB", "median %" PRIu64 " us, worst of %u %" PRIu64 " us",
+                      disk.sync_4k_median_ns / RT_NS_PER_US, disk.syncs,
+                      disk.sync_4k_worst_ns / RT_NS_PER_US);
+    doctor_fact_print("sync of 64 KiB", "median %" PRIu64 " us, worst of %u %" PRIu64 " us",
+                      disk.sync_64k_median_ns / RT_NS_PER_US, disk.syncs,
+                      disk.sync_64k_worst_ns / RT_NS_PER_US);
     warn_about_disk(doctor, &disk);
 }

@@ -37,8 +37,8 @@ static bool show_loop(struct doctor *doctor, const char *text, unsigned loop) {
     if (!there) return false;
     char name[32];
     snprintf(name, sizeof(name), "loop %u", loop);
-    doctor_fact(name, "turns %.0f, tasks %.0f, busy %.3f s, longest callback %.3f ms", turns, tasks,
-                busy_s, longest_s * 1e3);
+    doctor_fact_print(name, "turns %.0f, tasks %.0f, busy %.3f s, longest callback %.3f ms", turns,
+                      tasks, busy_s, longest_s * 1e3);
     if (slow > 0) {
         doctor_warn(doctor, "loop %u had %.0f callbacks over 10 ms; the log names them", loop,
                     slow);
@@ -49,11 +49,12 @@ static bool show_loop(struct doctor *doctor, const char *text, unsigned loop) {
 static int show_metrics(struct doctor *doctor, const char *text) {
     double resident = 0, used = 0, limit = 0;
     if (plain_value(text, "process_resident_memory_bytes", &resident)) {
-        doctor_fact("resident", "%.1f MiB", resident / (1 << 20));
+        doctor_fact_print("resident", "%.1f MiB", resident / (1 << 20));
     }
     if (plain_value(text, "geminga_memory_budget_used_bytes", &used) &&
         plain_value(text, "geminga_memory_budget_limit_bytes", &limit)) {
-        doctor_fact("payload memory", "%.1f of %.1f MiB", used / (1 << 20), limit / (1 << 20));
+        doctor_fact_print("payload memory", "%.1f of %.1f MiB", used / (1 << 20),
+                          limit / (1 << 20));
         if (used > limit * 0.9) doctor_warn(doctor, "the node's payload memory is nearly used up");
     }
     unsigned loops = 0;

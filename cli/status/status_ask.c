@@ -26,7 +26,7 @@ static const char *relayed_path(const struct health_question *question, struct r
     return text;
 }
 
-static void round_relay(struct admin_session *session, struct health_survey *survey) {
+static void queries_relay(struct admin_session *session, struct health_survey *survey) {
     struct rt_arena arena = {0};
     struct admin_question *asked = rt_arena_zero(&arena, survey->count, sizeof(*asked));
     if (survey->pause_ms) cli_pause_now(session->machine, survey->pause_ms);
@@ -45,7 +45,7 @@ static void round_relay(struct admin_session *session, struct health_survey *sur
 
 // Gets the health report. A short --request-timeout applies only to a first request, which detects
 // a hung broker; it must not cut off a broker that waits for others.
-static json_t *judgement_get(struct admin_session *session) {
+static json_t *health_report_get(struct admin_session *session) {
     const struct admin_access *given = session->access;
     struct admin_access patient = *given;
     if (!admin_ask(session, "GET", "brokers/version", RT_BYTES("", 0))) return NULL;
@@ -57,9 +57,9 @@ static json_t *judgement_get(struct admin_session *session) {
     return report;
 }
 
-static json_t *report_ask(struct admin_session *session) {
+static json_t *report_fetch(struct admin_session *session) {
     struct health_survey survey;
-    json_t *report = judgement_get(session);
+    json_t *report = health_report_get(session);
     if (report || !session->status) return report;
     if (session->status != 404) {
         (void)admin_answer_show(session, "GET");
@@ -69,7 +69,7 @@ static json_t *report_ask(struct admin_session *session) {
     if (!probe) return NULL;
     json_decref(probe);
     health_survey_init(&survey, NULL);
-    while (health_survey_next(&survey)) round_relay(session, &survey);
+    while (health_survey_next(&survey)) queries_relay(session, &survey);
     return health_survey_end(&survey, rt_machine_wall_ns(session->machine) / RT_NS_PER_MS);
 }
 
@@ -91,11 +91,12 @@ static const char *better_url(const struct admin_session *session, const json_t 
     const json_t *loads = json_object_get(json_object_get(facts, "load"), "brokers");
     const char *id = health_text_of(json_object_get(facts, "config"), "brokerId"), *best = NULL;
     json_t *views = json_object_get(facts, "views"), *view;
-    size_t fewest = health_view_faults(json_object_get(views, id));
+    size_t fewest = health_view_fault_score(json_object_get(views, id));
     json_object_foreach(views, id, view) {
         const char *url = url_of(session, json_object_get(loads, id));
-        if (!url || json_object_size(view) == 0 || health_view_faults(view) >= fewest) continue;
-        fewest = health_view_faults(view);
+        if (!url || json_object_size(view) == 0 || health_view_fault_score(view) >= fewest)
+            continue;
+        fewest = health_view_fault_score(view);
         best = url;
     }
     return best;
@@ -152,7 +153,7 @@ void status_ask(struct admin_session *session, struct health_facts *facts,
                 struct health_findings *findings) {
     json_t *silent = admin_silent_hosts(session);
     session->status = 0;
-    json_t *report = report_ask(session);
+    json_t *report = report_fetch(session);
     if (report) report = report_improve(session, report);
     if (!health_report_read(report, facts, findings)) refusal_explain(session, findings->problems);
     addresses_check(silent, findings->problems);

@@ -13,7 +13,7 @@
 static const char *const sorts[] = {"name", "lag", NULL};
 
 static int groups_list(struct view *view) {
-    json_t *groups = groups_ask(view, true);
+    json_t *groups = groups_fetch(view, true);
     if (!groups) return CLI_FAILED;
     json_t *sorted =
         view->flags.sort ? view_sorted(groups, "lag", "name", "namespace") : json_incref(groups);
@@ -168,7 +168,7 @@ static void group_print(json_t *group) {
 }
 
 static int group_describe(struct view *view) {
-    json_t *groups = groups_ask(view, false);
+    json_t *groups = groups_fetch(view, false);
     json_t *group = groups ? json_incref(group_choose(view, groups, view->words[0])) : NULL;
     json_decref(groups);
     if (!group) return CLI_FAILED;

@@ -149,7 +149,7 @@ static const char *const sorts[] = {"name", "size", "rate", NULL};
 static int topics_list(struct view *view) {
     static const char *const sorted_by[] = {NULL, "bytes", "msgRateIn"};
     struct survey survey = {.space = view_is_given(view->flags.space) ? view->flags.space : NULL};
-    const bool is_taken = survey_take(view, &survey);
+    const bool is_taken = survey_collect(view, &survey);
     json_t *rows = json_array();
     const json_t *topic;
     const char *full;
@@ -246,7 +246,7 @@ static int topic_describe(struct view *view) {
     struct survey survey = {.topic = view_topic_full(view, view->words[0])};
     if (!survey.topic) return CLI_USAGE;
     view->flags.has_internal = true;
-    const bool is_taken = survey_take(view, &survey);
+    const bool is_taken = survey_collect(view, &survey);
     const json_t *topic = is_taken ? json_object_get(survey.topics, survey.topic) : NULL;
     if (topic)
         topic_show(view, &survey, topic);

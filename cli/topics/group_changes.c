@@ -11,8 +11,8 @@
 
 // Returns the groups, or NULL after printing an error. Refuses if some are partly unknown, since
 // such a group could be mistaken for another one, or changed only in part.
-static json_t *known_groups_ask(struct view *view) {
-    json_t *groups = groups_ask(view, false);
+static json_t *known_groups_fetch(struct view *view) {
+    json_t *groups = groups_fetch(view, false);
     if (!groups || !json_array_size(view->unknown)) return groups;
     pulsar_complain(view->session.command,
                     "nothing was changed, since some groups are unknown; --topic and --kind "
@@ -187,7 +187,7 @@ static const char *reset_obstacle(const struct view *view, const json_t *group) 
 static int group_reset(struct view *view) {
     struct target target = {.to = NULL};
     if (!target_read(view, &target)) return CLI_USAGE;
-    json_t *groups = known_groups_ask(view), *rows = NULL;
+    json_t *groups = known_groups_fetch(view), *rows = NULL;
     const json_t *group = groups ? group_choose(view, groups, view->words[0]) : NULL;
     const char *obstacle = group ? reset_obstacle(view, group) : NULL;
     if (obstacle)
@@ -270,7 +270,7 @@ static int chosen_delete(struct view *view, const json_t *chosen) {
 static int groups_delete(struct view *view) {
     struct rt_pattern *pattern = NULL;
     if (view->flags.is_pattern && !view_pattern_open(view, &pattern)) return CLI_USAGE;
-    json_t *groups = known_groups_ask(view), *chosen = json_array(), *group;
+    json_t *groups = known_groups_fetch(view), *chosen = json_array(), *group;
     bool is_chosen = groups != NULL;
     size_t i = 0;
     if (!pattern && is_chosen)

@@ -95,7 +95,7 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_que
     }
 }
 
-static void listeners_ask(struct view *view, const struct survey *survey, json_t *groups) {
+static void listeners_query(struct view *view, const struct survey *survey, json_t *groups) {
     struct admin_question *lists =
         rt_arena_zero(&view->arena, 2 * json_object_size(survey->spaces) + 1, sizeof(*lists));
     const char *space;
@@ -213,7 +213,7 @@ json_t *groups_of(struct view *view, const struct survey *survey) {
     const char *key;
     void *next;
     size_t i = 0;
-    listeners_ask(view, survey, groups);
+    listeners_query(view, survey, groups);
     json_array_foreach(topics, i, topic) {
         const char *full = rt_json_text_of(topic, "topic");
         topic_groups_add(view, groups, topic);
@@ -235,14 +235,14 @@ json_t *groups_of(struct view *view, const struct survey *survey) {
     return sorted;
 }
 
-json_t *groups_ask(struct view *view, bool is_wide) {
+json_t *groups_fetch(struct view *view, bool is_wide) {
     const struct view_flags *flags = &view->flags;
     struct survey survey = {.space =
                                 is_wide && !view_is_given(flags->space) ? NULL : view_space(view)};
     json_t *groups = NULL;
     if (view_is_given(flags->topic) && !(survey.topic = view_topic_full(view, flags->topic)))
         return NULL;
-    if (survey_take(view, &survey)) {
+    if (survey_collect(view, &survey)) {
         if (survey.topic && !json_object_size(survey.topics) && !json_array_size(view->unknown))
             pulsar_complain(view->session.command, "there is no topic '%s'", flags->topic);
         else

@@ -38,7 +38,7 @@ bool group_is_of_kafka(const json_t *group);
 json_t *groups_of(struct view *view, const struct survey *survey);
 // Runs the fan-out query that the flags describe, and returns its groups; NULL after printing an
 // error. Without flags it covers all namespaces if `is_wide`, and otherwise the default one.
-json_t *groups_ask(struct view *view, bool is_wide);
+json_t *groups_fetch(struct view *view, bool is_wide);
 // Returns the one group of this name, or NULL after printing an error.
 json_t *group_choose(struct view *view, const json_t *groups, const char *name);
 // Returns the path of the route `last` of the group's listener, with the group's name as the

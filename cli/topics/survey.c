@@ -21,7 +21,7 @@ static json_t *topic_add(struct survey *survey, struct rt_bytes full, bool is_pa
 
 // Stores the row of a partition. A name that only looks like a partition, of a partitioned topic
 // that does not exist, is a topic of its own.
-static void part_set(struct survey *survey, const char *full, json_t *row) {
+static void partition_set(struct survey *survey, const char *full, json_t *row) {
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(full), &name)) return;
     json_t *topic = NULL;
@@ -35,7 +35,7 @@ static void part_set(struct survey *survey, const char *full, json_t *row) {
 }
 
 // Returns the names of all namespaces, or NULL after printing an error.
-static json_t *spaces_ask(struct view *view) {
+static json_t *namespaces_fetch(struct view *view) {
     json_t *tenants = view_ask(view, "GET", "v2/tenants", NULL);
     if (!tenants && (view->session.status == 401 || view->session.status == 403))
         pulsar_complain(view->session.command,
@@ -72,8 +72,8 @@ static void lists_prepare(struct view *view, const char *space, struct admin_que
                                    view->flags.has_internal ? "true" : "false")};
 }
 
-static void lists_take(struct view *view, struct survey *survey,
-                       const struct admin_question *lists) {
+static void lists_merge(struct view *view, struct survey *survey,
+                        const struct admin_question *lists) {
     for (size_t i = 0; i < LISTS; i++) {
         if (json_is_array(lists[i].answer)) continue;
         view_note_unknown(view, "the topics of namespace %s: %s", lists[i].name,
@@ -85,7 +85,7 @@ static void lists_take(struct view *view, struct survey *survey,
         for (size_t j = 0; j < json_array_size(lists[i].answer); j++) {
             const char *full = json_string_value(json_array_get(lists[i].answer, j));
             if (full && i < 2) topic_add(survey, rt_bytes_of(full), true);
-            if (full && i == 2) part_set(survey, full, json_null());
+            if (full && i == 2) partition_set(survey, full, json_null());
         }
     }
 }
@@ -95,7 +95,7 @@ bool survey_list(struct view *view, struct survey *survey) {
     survey->topics = json_object();
     if (survey->topic) survey->space = view_topic_space(view, survey->topic);
     json_t *spaces = survey->space ? json_pack("[o]", rt_json_text(rt_bytes_of(survey->space)))
-                                   : spaces_ask(view);
+                                   : namespaces_fetch(view);
     const size_t count = LISTS * json_array_size(spaces);
     struct admin_question *lists = rt_arena_zero(&view->arena, count + 1, sizeof(*lists));
     for (size_t i = 0; i < count; i += LISTS) {
@@ -106,7 +106,7 @@ bool survey_list(struct view *view, struct survey *survey) {
     const bool is_reached =
         spaces && (!survey->space || view_change(view, "GET", lists->path, NULL));
     if (is_reached) view_get_all(view, lists, count);
-    for (size_t i = 0; is_reached && i < count; i += LISTS) lists_take(view, survey, &lists[i]);
+    for (size_t i = 0; is_reached && i < count; i += LISTS) lists_merge(view, survey, &lists[i]);
     for (size_t i = 0; i < count; i++) json_decref(lists[i].answer);
     json_decref(spaces);
     return is_reached;
@@ -128,7 +128,7 @@ static const char *page_path(struct view *view, const struct survey *survey, con
 }
 
 // Takes a page of rows. Returns the name after which the broker has more rows, or NULL.
-static const char *page_take(struct view *view, struct survey *survey, const json_t *page) {
+static const char *page_merge(struct view *view, struct survey *survey, const json_t *page) {
     const json_t *rows = json_object_get(page, "topics");
     const char *full = NULL;
     for (size_t i = 0; i < json_array_size(rows); i++) {
@@ -138,14 +138,14 @@ static const char *page_take(struct view *view, struct survey *survey, const jso
             json_object_get(json_object_get(row, "details"), "isInternal"))
             json_object_del(survey->topics, full);
         else if (json_object_get(survey->spaces, view_topic_space(view, full)))
-            part_set(survey, full, row);
+            partition_set(survey, full, row);
     }
     return view_number(page, "matchedCount") > (json_int_t)json_array_size(rows) ? full : NULL;
 }
 
 // Asks all brokers at once, page by page. Adds a text to `failures` for each one that fails.
-static void brokers_ask(struct view *view, struct survey *survey, const json_t *brokers,
-                        json_t *failures) {
+static void brokers_query(struct view *view, struct survey *survey, const json_t *brokers,
+                          json_t *failures) {
     size_t count = json_array_size(brokers);
     struct admin_question *pages = rt_arena_zero(&view->arena, count + 1, sizeof(*pages));
     for (size_t i = 0; i < count; i++) {
@@ -159,7 +159,7 @@ static void brokers_ask(struct view *view, struct survey *survey, const json_t *
         for (size_t i = 0; i < count; i++) {
             const struct admin_question page = pages[i];
             const bool is_usable = json_is_true(json_object_get(page.answer, "hasDetails"));
-            const char *after = is_usable ? page_take(view, survey, page.answer) : NULL;
+            const char *after = is_usable ? page_merge(view, survey, page.answer) : NULL;
             if (!is_usable)
                 json_array_append_new(failures,
                                       json_sprintf("the topics of broker %s: %s", page.name,
@@ -175,7 +175,7 @@ static void brokers_ask(struct view *view, struct survey *survey, const json_t *
 }
 
 // Returns the full names of the partitions that have no statistics.
-static json_t *missing_parts(const struct survey *survey) {
+static json_t *missing_partitions(const struct survey *survey) {
     json_t *missing = json_array(), *topic, *row;
     const char *full, *part;
     json_object_foreach(survey->topics, full, topic) {
@@ -192,7 +192,7 @@ static const char *text_at(const json_t *texts, size_t index) {
 
 // Loads the topics that lack statistics, by requesting these. No client has used such a topic since
 // it was created, or since its broker started.
-static void parts_load(struct view *view, const json_t *missing) {
+static void partitions_load(struct view *view, const json_t *missing) {
     const uint64_t until_ms = view_now_ms(view) + LOADING_MS;
     for (size_t at = 0; at < json_array_size(missing) && view_now_ms(view) < until_ms;) {
         struct admin_question loads[LOADS_AT_ONCE];
@@ -252,17 +252,17 @@ static json_t *brokers_list(struct view *view, const struct survey *survey) {
     return brokers;
 }
 
-bool survey_take(struct view *view, struct survey *survey) {
+bool survey_collect(struct view *view, struct survey *survey) {
     json_t *brokers = survey_list(view, survey) ? brokers_list(view, survey) : NULL;
     if (!brokers) return false;
     json_t *failures = json_array();
-    brokers_ask(view, survey, brokers, failures);
-    json_t *missing = missing_parts(survey);
+    brokers_query(view, survey, brokers, failures);
+    json_t *missing = missing_partitions(survey);
     if (json_array_size(missing) && !json_array_size(failures)) {
-        parts_load(view, missing);
-        brokers_ask(view, survey, brokers, failures);
+        partitions_load(view, missing);
+        brokers_query(view, survey, brokers, failures);
         json_decref(missing);
-        missing = missing_parts(survey);
+        missing = missing_partitions(survey);
     }
     counts_set(view, survey);
     // Only the brokers know non-persistent topics.

@@ -17,7 +17,7 @@ struct survey {
 // These return false after printing an error, and record in the view what is unknown. survey_list()
 // leaves out all statistics. Call survey_fini() in any case.
 bool survey_list(struct view *view, struct survey *survey);
-bool survey_take(struct view *view, struct survey *survey);
+bool survey_collect(struct view *view, struct survey *survey);
 void survey_fini(struct survey *survey);
 
 bool survey_topic_is_known(const json_t *topic);

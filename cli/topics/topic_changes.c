@@ -121,7 +121,7 @@ static bool policies_set(struct view *view, const struct request *request) {
             view_change(view, "POST", path_of(view, request, ttl), NULL));
 }
 
-static int done(struct view *view, const char *word, const char *full) {
+static int success_report(struct view *view, const char *word, const char *full) {
     if (view->flags.is_json)
         view_json_print(view, json_pack("{s:[s]}", word, full));
     else
@@ -137,7 +137,7 @@ static int request_create(struct view *view, const struct request *request) {
                                     "properties", request->properties))
             : view_change(view, "PUT", request->path, json_incref(request->properties));
     if (!is_created) return CLI_FAILED;
-    if (policies_set(view, request)) return done(view, "created", request->full);
+    if (policies_set(view, request)) return success_report(view, "created", request->full);
     pulsar_complain(view->session.command,
                     "the topic was created, but lacks a setting; 'geminga topics set' adds it");
     return CLI_FAILED;
@@ -145,7 +145,7 @@ static int request_create(struct view *view, const struct request *request) {
 
 // Returns the number of partitions, or -1 after printing an error. A single partition is refused,
 // since it has no settings of its own, and its topic would have a gap without it.
-static json_int_t partitions_ask(struct view *view, const char *full) {
+static json_int_t partitions_fetch(struct view *view, const char *full) {
     struct broker_name name;
     const char *whole = full;
     if (!broker_name_parse(rt_bytes_of(full), &name) && name.partition >= 0)
@@ -170,7 +170,7 @@ static int request_set(struct view *view, const struct request *request) {
                         "give --partitions, --retention, --retention-size, --ttl or --config");
         return CLI_USAGE;
     }
-    const json_int_t now = partitions_ask(view, request->full);
+    const json_int_t now = partitions_fetch(view, request->full);
     const bool grows = request->partitions != NOT_GIVEN && request->partitions != now;
     if (now < 0) return CLI_FAILED;
     if (grows && (!now || request->partitions < now)) {
@@ -186,7 +186,7 @@ static int request_set(struct view *view, const struct request *request) {
         policies_set(view, request) &&
         (!grows || view_change(view, "POST", path_of(view, request, "partitions"),
                                json_integer(request->partitions)));
-    return is_set ? done(view, "changed", request->full) : CLI_FAILED;
+    return is_set ? success_report(view, "changed", request->full) : CLI_FAILED;
 }
 
 static int request_run(struct view *view,
@@ -229,7 +229,7 @@ static int named_choose(struct view *view, json_t *chosen) {
     for (size_t i = 0; i < view->word_count; i++) {
         const char *full = view_topic_full(view, view->words[i]);
         if (!full) return CLI_USAGE;
-        const json_int_t partitions = partitions_ask(view, full);
+        const json_int_t partitions = partitions_fetch(view, full);
         if (partitions < 0) return CLI_FAILED;
         json_object_set_new(
             chosen, full, json_pack("{s:s, s:b}", "topic", full, "isPartitioned", partitions > 0));

@@ -18,7 +18,7 @@ enum { QUESTIONS_AT_ONCE = 32, TIMEOUT_S = 10 };
 
 // RUNNING
 
-static bool space_is_valid(const char *space) {
+static bool namespace_is_valid(const char *space) {
     const char *slash = strchr(space, '/');
     return slash && slash != space && slash[1] && !strchr(slash + 1, '/');
 }
@@ -59,7 +59,7 @@ int view_run(const struct cli_call *call, const char *noun, size_t words_min, si
         status = CLI_USAGE;
         if (view.word_count < words_min || view.word_count > words_max)
             pulsar_complain(name, "expected %s; --help says more", call->command->usage);
-        else if (!space_is_valid(view_space(&view)))
+        else if (!namespace_is_valid(view_space(&view)))
             pulsar_complain(name, "a namespace is TENANT/NAMESPACE, not '%s'", view.flags.space);
         else
             status = action_run(&view, name, action);
@@ -111,7 +111,7 @@ const char *view_topic_space(struct view *view, const char *full) {
     return name.tenant.size ? rt_arena_text(&view->arena, broker_name_namespace(&name)) : "";
 }
 
-static const char *encoded(struct view *view, struct rt_bytes text) {
+static const char *name_encode(struct view *view, struct rt_bytes text) {
     struct rt_buf out = {0};
     broker_name_encode(text, &out);
     const char *kept = rt_arena_text(&view->arena, rt_buf_bytes(&out));
@@ -121,21 +121,22 @@ static const char *encoded(struct view *view, struct rt_bytes text) {
 
 const char *view_space_path(struct view *view, const char *space) {
     const size_t size = strcspn(space, "/");
-    return rt_arena_print(&view->arena, "%s/%s", encoded(view, RT_BYTES(space, size)),
-                          encoded(view, rt_bytes_of(space + size + (space[size] != '\0'))));
+    return rt_arena_print(&view->arena, "%s/%s", name_encode(view, RT_BYTES(space, size)),
+                          name_encode(view, rt_bytes_of(space + size + (space[size] != '\0'))));
 }
 
 const char *view_topic_path(struct view *view, const char *full) {
     const struct broker_name name = name_of(full);
     return rt_arena_print(&view->arena, "v2/%spersistent/%s/%s", name.is_persistent ? "" : "non-",
                           view_space_path(view, view_topic_space(view, full)),
-                          encoded(view, name.local));
+                          name_encode(view, name.local));
 }
 
 // Brokers decode the name of a subscription twice.
 const char *view_subscription_path(struct view *view, const char *full, const char *subscription) {
-    return rt_arena_print(&view->arena, "%s/subscription/%s", view_topic_path(view, full),
-                          encoded(view, rt_bytes_of(encoded(view, rt_bytes_of(subscription)))));
+    return rt_arena_print(
+        &view->arena, "%s/subscription/%s", view_topic_path(view, full),
+        name_encode(view, rt_bytes_of(name_encode(view, rt_bytes_of(subscription)))));
 }
 
 const char *view_listener_path(struct view *view, const char *protocol, const char *space,

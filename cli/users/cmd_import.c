@@ -7,8 +7,8 @@
 static const char command_name[] = "users import";
 
 // A line is NAME:HASH, and for nginx also NAME:HASH:COMMENT.
-static void htpasswd_line_take(struct users_import *import, const char *where, char *line,
-                               json_t *seen) {
+static void htpasswd_line_import(struct users_import *import, const char *where, char *line,
+                                 json_t *seen) {
     char *hash = strchr(line, ':');
     if (!hash || hash == line)
         return users_import_leave_out(import, where, "the line is not NAME:HASH");
@@ -32,7 +32,7 @@ static bool htpasswd_import(struct users_import *import) {
         const char *where = rt_arena_print(&import->arena, "%s:%zu", import->source, number);
         left = rt_bytes_skip(left, size + 1);
         line += strspn(line, " \t\r");
-        if (line[0] && line[0] != '#') htpasswd_line_take(import, where, line, seen);
+        if (line[0] && line[0] != '#') htpasswd_line_import(import, where, line, seen);
     }
     json_decref(seen);
     return true;

@@ -33,7 +33,7 @@ bool users_import_read(struct users_import *import, const char *path, struct rt_
 }
 
 // Escapes the text, even for a pipe, since it comes from the imported source.
-static json_t *shown(const char *text) {
+static json_t *escaped_json(const char *text) {
     struct rt_buf escaped = {0};
     rt_escape_text(&escaped, rt_bytes_of(text), false);
     json_t *value = rt_json_text(rt_buf_bytes(&escaped));
@@ -44,7 +44,7 @@ static json_t *shown(const char *text) {
 static RT_PRINTF(1, 0) json_t *shown_format(const char *format, va_list arguments) {
     char text[2048];
     vsnprintf(text, sizeof(text), format, arguments);
-    return shown(text);
+    return escaped_json(text);
 }
 
 void users_import_leave_out(struct users_import *import, const char *what, const char *format,
@@ -52,8 +52,8 @@ void users_import_leave_out(struct users_import *import, const char *what, const
     va_list arguments;
     va_start(arguments, format);
     json_array_append_new(import->items,
-                          json_pack("{s:o,s:s,s:o}", "what", shown(what), "result", "invalid",
-                                    "reason", shown_format(format, arguments)));
+                          json_pack("{s:o,s:s,s:o}", "what", escaped_json(what), "result",
+                                    "invalid", "reason", shown_format(format, arguments)));
     va_end(arguments);
 }
 
@@ -70,7 +70,7 @@ void users_import_note(struct users_import *import, const char *format, ...) {
 
 static void item_add(struct users_import *import, json_t *list, const char *what, json_t *edit) {
     if (!edit) return users_import_leave_out(import, what, "it is not text in UTF-8");
-    json_t *item = json_pack("{s:o,s:o}", "what", shown(what), "edit", edit);
+    json_t *item = json_pack("{s:o,s:o}", "what", escaped_json(what), "edit", edit);
     json_array_append(list, item);
     json_array_append_new(import->items, item);
 }
@@ -88,7 +88,7 @@ void users_import_rules(struct users_import *import, const char *what, const cha
 
 // SENDING
 
-static json_t *batch_take(const json_t *items, size_t first) {
+static json_t *batch_build(const json_t *items, size_t first) {
     json_t *batch = json_array();
     size_t bytes = 0, passwords = 0;
     for (size_t i = first; i < json_array_size(items) && i - first < BATCH_EDITS_MAX &&
@@ -104,7 +104,7 @@ static json_t *batch_take(const json_t *items, size_t first) {
 
 static bool items_send(struct users_import *import, const char *path, const json_t *items) {
     for (size_t at = 0; path && at < json_array_size(items);) {
-        json_t *batch = batch_take(items, at);
+        json_t *batch = batch_build(items, at);
         size_t count = json_array_size(batch);
         json_t *results = users_send(&import->session, "POST", path, batch);
         bool is_whole = json_array_size(results) == count;
@@ -168,7 +168,7 @@ static void report_print(const struct users_import *import, const char *title) {
     const json_t *item;
     json_array_foreach(import->items, i, item) {
         const char *reason = json_string_value(json_object_get(item, "reason"));
-        json_t *escaped = shown(reason ? reason : "");
+        json_t *escaped = escaped_json(reason ? reason : "");
         counts[outcome_of(item)]++;
         printf("%-11s %s%s%s\n", words[outcome_of(item)],
                json_string_value(json_object_get(item, "what")), reason ? ": " : "",
@@ -234,7 +234,7 @@ static json_t *permissions_withhold(struct users_import *import, const json_t *i
     return kept;
 }
 
-static void lost_denials_follow(struct users_import *import) {
+static void lost_denials_propagate(struct users_import *import) {
     const char *space;
     json_t *item, *items;
     size_t i;
@@ -290,7 +290,7 @@ static bool superusers_spare(struct users_import *import) {
 static int import_finish(struct users_import *import) {
     const struct users_import_flags *flags = import->flags;
     if (!all_send(import, true) || !superusers_spare(import)) return CLI_FAILED;
-    lost_denials_follow(import);
+    lost_denials_propagate(import);
     bool is_stopped = has_left_out(import) && !flags->skips_invalid;
     bool is_dry = flags->is_dry_run || is_stopped;
     bool is_sent = is_dry || all_send(import, false);

@@ -105,7 +105,7 @@ static rt_err source_describe(const json_t *values, struct rt_arena *arena,
 // THE ACLS
 
 // Warns once of a principal that matches no client here. It is stored anyway.
-static void principal_note(struct users_import *import, const char *principal, json_t *noted) {
+static void principal_warn_once(struct users_import *import, const char *principal, json_t *noted) {
     if (json_object_get(noted, principal)) return;
     json_object_set_new(noted, principal, json_true());
     if (!rt_bytes_starts_with(rt_bytes_of(principal), RT_BYTES_LITERAL(BROKER_PRINCIPAL_PREFIX)))
@@ -117,8 +117,8 @@ static void principal_note(struct users_import *import, const char *principal, j
                           principal);
 }
 
-static void acl_take(struct users_import *import, const struct kafka_acl *acl, bool takes_denials,
-                     json_t *noted) {
+static void acl_import(struct users_import *import, const struct kafka_acl *acl, bool takes_denials,
+                       json_t *noted) {
     const char *principal = rt_arena_text(&import->arena, acl->principal);
     struct broker_rule rule;
     struct rt_why why;
@@ -135,12 +135,12 @@ static void acl_take(struct users_import *import, const struct kafka_acl *acl, b
     users_import_rules(import, rt_arena_text(&import->arena, rt_buf_bytes(&what)),
                        import->flags->space, kafka_acl_edit("add", acl->principal, &rule));
     rt_buf_fini(&what);
-    principal_note(import, principal, noted);
+    principal_warn_once(import, principal, noted);
 }
 
-static void acls_take(struct users_import *import,
-                      const struct proto_kafka_describe_acls_response *response, bool takes_denials,
-                      json_t *noted) {
+static void acls_import(struct users_import *import,
+                        const struct proto_kafka_describe_acls_response *response,
+                        bool takes_denials, json_t *noted) {
     for (size_t i = 0; i < response->resources_count; i++) {
         const struct proto_kafka_describe_acls_response_resource *resource =
             &response->resources[i];
@@ -153,7 +153,7 @@ static void acls_take(struct users_import *import,
                                           .name = resource->resource_name,
                                           .principal = entry->principal,
                                           .host = entry->host};
-            acl_take(import, &acl, takes_denials, noted);
+            acl_import(import, &acl, takes_denials, noted);
         }
     }
 }
@@ -188,8 +188,8 @@ bool users_import_kafka(struct users_import *import) {
             response = acls_fetch(import, &source);
     }
     if (response) {
-        acls_take(import, response, true, noted);
-        acls_take(import, response, false, noted);
+        acls_import(import, response, true, noted);
+        acls_import(import, response, false, noted);
         users_import_note(import,
                           "Kafka does not tell its passwords, super.users and "
                           "allow.everyone.if.no.acl.found: add the users and superusers with "

@@ -11,7 +11,7 @@ struct acls {
     json_t *patterns, *anonymous;
 };
 
-static bool is(struct rt_bytes word, const char *text) {
+static bool is_word(struct rt_bytes word, const char *text) {
     return rt_bytes_equal(word, rt_bytes_of(text));
 }
 
@@ -33,13 +33,13 @@ static json_t *list_of_user(struct acls *acls, const struct mosquitto_lines *lin
     return fault ? NULL : list;
 }
 
-static bool passwords_take(struct acls *acls) {
+static bool passwords_import(struct acls *acls) {
     struct users_import *import = acls->import;
     struct mosquitto_lines lines;
     if (!mosquitto_lines_open(import, acls->security.password_file, &lines)) return false;
     for (struct rt_bytes hash; mosquitto_lines_next(&lines, &hash);) {
         const char *place = mosquitto_lines_place(import, &lines);
-        const struct rt_bytes user = mosquitto_word_take(&hash, ':');
+        const struct rt_bytes user = mosquitto_word_next(&hash, ':');
         const size_t known = json_object_size(acls->lists);
         if (!rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$"))) {
             users_import_leave_out(import, place,
@@ -60,13 +60,13 @@ static bool passwords_take(struct acls *acls) {
 
 // A single word is the topic, even if it is "read". Returns why the line is invalid, or NULL.
 static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes rest) {
-    struct rt_bytes access = mosquitto_word_take(&rest, ' ');
+    struct rt_bytes access = mosquitto_word_next(&rest, ' ');
     if (!rest.size) {
         rest = access;
         access = RT_BYTES_LITERAL("readwrite");
     }
-    if (!is(access, "read") && !is(access, "write") && !is(access, "readwrite") &&
-        !is(access, "deny"))
+    if (!is_word(access, "read") && !is_word(access, "write") && !is_word(access, "readwrite") &&
+        !is_word(access, "deny"))
         return "the access is none of read, write, readwrite and deny";
     if (!proto_mqtt_filter_is_valid(rest)) return "the topic is not a valid MQTT filter";
     char *topic = rt_arena_text(&acls->import->arena, rest);
@@ -81,31 +81,31 @@ static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes res
 }
 
 // An invalid line may be meant to deny, unless its first word permits.
-static void invalid_line_note(struct acls *acls, const json_t *list, struct rt_bytes rest) {
-    const struct rt_bytes access = mosquitto_word_take(&rest, ' ');
+static void invalid_line_record(struct acls *acls, const json_t *list, struct rt_bytes rest) {
+    const struct rt_bytes access = mosquitto_word_next(&rest, ' ');
     const char *principal;
     json_t *other;
-    if (is(access, "read") || is(access, "write") || is(access, "readwrite")) return;
+    if (is_word(access, "read") || is_word(access, "write") || is_word(access, "readwrite")) return;
     json_object_foreach(acls->lists, principal, other) {
         if (other == list) users_import_lose_denial(acls->import, principal);
     }
 }
 
-static bool acl_file_take(struct acls *acls) {
+static bool acl_file_import(struct acls *acls) {
     struct mosquitto_lines lines;
     json_t *list = acls->anonymous;
     if (!mosquitto_lines_open(acls->import, acls->security.acl_file, &lines)) return false;
     for (struct rt_bytes rest; mosquitto_lines_next(&lines, &rest);) {
-        const struct rt_bytes word = mosquitto_word_take(&rest, ' ');
+        const struct rt_bytes word = mosquitto_word_next(&rest, ' ');
         const char *fault = NULL;
-        if (is(word, "user")) {
+        if (is_word(word, "user")) {
             list = list_of_user(acls, &lines, rest);
-        } else if (is(word, "pattern")) {
+        } else if (is_word(word, "pattern")) {
             fault = line_add(acls, acls->patterns, rest);
-            if (fault) invalid_line_note(acls, acls->patterns, rest);
-        } else if (is(word, "topic")) {
+            if (fault) invalid_line_record(acls, acls->patterns, rest);
+        } else if (is_word(word, "topic")) {
             fault = list ? line_add(acls, list, rest) : "the user of this line is not known";
-            if (fault && list) invalid_line_note(acls, list, rest);
+            if (fault && list) invalid_line_record(acls, list, rest);
         } else {
             fault = "expected user, topic or pattern, and a space";
             list = NULL;  // it may be a misspelled `user`
@@ -122,7 +122,7 @@ static void access_add(json_t *list, const char *access) {
 }
 
 // Adds what Mosquitto's settings imply, and passes each list to the import.
-static void lists_hand_over(struct acls *acls) {
+static void rule_lists_import(struct acls *acls) {
     struct users_import *import = acls->import;
     const struct mosquitto_security *security = &acls->security;
     const char *principal;
@@ -172,11 +172,11 @@ bool users_import_mosquitto(struct users_import *import) {
     acls.lists = json_object();
     json_object_set_new(acls.lists, BROKER_PRINCIPAL_EVERYBODY, acls.patterns = json_array());
     json_object_set_new(acls.lists, BROKER_PRINCIPAL_ANONYMOUS, acls.anonymous = json_array());
-    const bool is_read = (!acls.security.password_file || passwords_take(&acls)) &&
-                         (!acls.security.acl_file || acl_file_take(&acls));
+    const bool is_read = (!acls.security.password_file || passwords_import(&acls)) &&
+                         (!acls.security.acl_file || acl_file_import(&acls));
     if (is_read) {
         settings_report(import, &acls.security);
-        lists_hand_over(&acls);
+        rule_lists_import(&acls);
     }
     json_decref(acls.lists);
     return is_read;

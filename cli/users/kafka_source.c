@@ -43,18 +43,18 @@ struct talk {
     struct rt_why *why;
 };
 
-static void talk_fail(struct talk *self, rt_err err, const char *what, struct rt_bytes detail) {
+static void exchange_fail(struct talk *self, rt_err err, const char *what, struct rt_bytes detail) {
     self->err = rt_why_set(self->why, err, "%s%s%.*s", what, detail.size ? ": " : "",
                            (int)detail.size, detail.size ? (const char *)detail.data : "");
     rt_conn_close(&self->conn, err);
 }
 
 // If `error` is set, ends the conversation and returns true.
-static bool is_refused(struct talk *self, int16_t error, struct rt_bytes message) {
+static bool fail_if_refused(struct talk *self, int16_t error, struct rt_bytes message) {
     if (!error) return false;
     const char *what = rt_arena_print(self->arena, "%s is answered with %s", self->api->name,
                                       proto_kafka_error_name(error));
-    talk_fail(self, RT_EACCESS, what, message);
+    exchange_fail(self, RT_EACCESS, what, message);
     return true;
 }
 
@@ -74,12 +74,12 @@ static void request_send(struct talk *self, const struct proto_kafka_api *api, c
 
 static void on_acls(struct talk *self, const void *answer) {
     const struct proto_kafka_describe_acls_response *response = answer;
-    if (is_refused(self, response->error_code, response->error_message)) return;
+    if (fail_if_refused(self, response->error_code, response->error_message)) return;
     self->response = response;
     rt_conn_close(&self->conn, RT_OK);
 }
 
-static void acls_ask(struct talk *self) {
+static void acls_request(struct talk *self) {
     static const struct proto_kafka_describe_acls_request all = {
         .resource_type_filter = KAFKA_ACL_ANY,
         .pattern_type_filter = KAFKA_ACL_ANY,
@@ -97,11 +97,12 @@ static void sasl_send(struct talk *self, struct rt_bytes message, answer_fn *ans
 
 static void on_logged_in(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_authenticate_response *response = answer;
-    if (is_refused(self, response->error_code, response->error_message)) return;
+    if (fail_if_refused(self, response->error_code, response->error_message)) return;
     if (self->scram && !rt_bytes_equal(response->auth_bytes, rt_bytes_of(self->server_last)))
-        return talk_fail(self, RT_EACCESS, "the server has not proven that it knows the password",
-                         RT_BYTES_LITERAL(""));
-    acls_ask(self);
+        return exchange_fail(self, RT_EACCESS,
+                             "the server has not proven that it knows the password",
+                             RT_BYTES_LITERAL(""));
+    acls_request(self);
 }
 
 static const char *base64_of(struct talk *self, struct rt_bytes bytes) {
@@ -136,7 +137,7 @@ static void proof_send(struct talk *self, struct rt_bytes server_first, struct r
 
 static void on_challenge(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_authenticate_response *response = answer;
-    if (is_refused(self, response->error_code, response->error_message)) return;
+    if (fail_if_refused(self, response->error_code, response->error_message)) return;
     struct rt_bytes rest = response->auth_bytes;
     struct rt_bytes nonce = proto_text_take(&rest, ','), salt_text = proto_text_take(&rest, ',');
     struct rt_buf salt = {0};
@@ -151,7 +152,7 @@ static void on_challenge(struct talk *self, const void *answer) {
                             rt_buf_bytes(&salt), (uint32_t)iterations, salted);
     rt_buf_fini(&salt);
     if (size) return proof_send(self, response->auth_bytes, nonce, RT_BYTES(salted, size));
-    talk_fail(self, RT_EPROTO, "the challenge of SCRAM is invalid", RT_BYTES_LITERAL(""));
+    exchange_fail(self, RT_EPROTO, "the challenge of SCRAM is invalid", RT_BYTES_LITERAL(""));
 }
 
 static void scram_begin(struct talk *self, struct rt_buf *message) {
@@ -173,7 +174,7 @@ static void scram_begin(struct talk *self, struct rt_buf *message) {
 static void on_handshake(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_handshake_response *response = answer;
     struct rt_buf message = {0};
-    if (is_refused(self, response->error_code, RT_BYTES_LITERAL(""))) return;
+    if (fail_if_refused(self, response->error_code, RT_BYTES_LITERAL(""))) return;
     if (self->scram)
         scram_begin(self, &message);
     else
@@ -186,7 +187,7 @@ static void on_handshake(struct talk *self, const void *answer) {
 
 static void on_open(struct rt_conn *conn) {
     struct talk *self = rt_container_of(conn, struct talk, conn);
-    if (!self->source->mechanism) return acls_ask(self);
+    if (!self->source->mechanism) return acls_request(self);
     request_send(self, &proto_kafka_sasl_handshake_api,
                  &(struct proto_kafka_sasl_handshake_request){rt_bytes_of(self->source->mechanism)},
                  on_handshake);
@@ -202,7 +203,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
                                                         self->arena, &response)
                           : RT_EPROTO;
     if (!err) return answered(self, response);
-    talk_fail(self, err, "the response cannot be read", rt_bytes_of(rt_err_text(err)));
+    exchange_fail(self, err, "the response cannot be read", rt_bytes_of(rt_err_text(err)));
 }
 
 static void on_closed(struct rt_conn *conn, rt_err why) {
@@ -220,7 +221,7 @@ static void limit_fire(struct rt_timer *timer) {
     rt_conn_close(&rt_container_of(timer, struct talk, limit)->conn, RT_ETIMEDOUT);
 }
 
-static void talk_start(struct rt_task *task) {
+static void exchange_start(struct rt_task *task) {
     static const struct rt_conn_events events = {
         .name = "kafka", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
     struct talk *self = rt_container_of(task, struct talk, start);
@@ -249,7 +250,7 @@ rt_err kafka_source_acls(const struct kafka_source *source, struct rt_machine *m
         return rt_why_set(why, RT_EACCESS,
                           "sasl.mechanism has to be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
     self.done = rt_latch_new();
-    rt_task_init(&self.start, talk_start, "kafka.ask");
+    rt_task_init(&self.start, exchange_start, "kafka.ask");
     rt_post(self.loop, &self.start);
     rt_latch_wait(self.done);
     rt_latch_free(self.done);

@@ -61,15 +61,15 @@ static const struct advice {
      NULL, false},
 };
 
-static bool is(struct rt_bytes word, const char *text) {
+static bool is_word(struct rt_bytes word, const char *text) {
     return rt_bytes_equal(word, rt_bytes_of(text));
 }
 
 static bool is_true(struct rt_bytes value) {
-    return is(value, "true") || is(value, "1");
+    return is_word(value, "true") || is_word(value, "1");
 }
 
-static bool begins(struct rt_bytes word, const char *text) {
+static bool has_prefix(struct rt_bytes word, const char *text) {
     return rt_bytes_starts_with(word, rt_bytes_of(text));
 }
 
@@ -81,7 +81,7 @@ static struct rt_bytes trimmed(struct rt_bytes text) {
     return text;
 }
 
-struct rt_bytes mosquitto_word_take(struct rt_bytes *rest, char separator) {
+struct rt_bytes mosquitto_word_next(struct rt_bytes *rest, char separator) {
     const uint8_t *end = rest->size ? memchr(rest->data, separator, rest->size) : NULL;
     const struct rt_bytes word =
         RT_BYTES(rest->data, end ? (size_t)(end - rest->data) : rest->size);
@@ -136,9 +136,9 @@ bool mosquitto_lines_open(struct users_import *import, const char *path,
 
 // KEYS. No value is reported, since some are secrets.
 
-static void port_take(struct conf *conf, struct listener *listener, const char *place,
-                      struct rt_bytes value) {
-    const char *port = rt_arena_text(&conf->import->arena, mosquitto_word_take(&value, ' '));
+static void port_parse(struct conf *conf, struct listener *listener, const char *place,
+                       struct rt_bytes value) {
+    const char *port = rt_arena_text(&conf->import->arena, mosquitto_word_next(&value, ' '));
     listener->place = place;
     listener->port = strtol(port, NULL, 10);
     if (value.size) listener->host = rt_arena_text(&conf->import->arena, value);
@@ -146,63 +146,64 @@ static void port_take(struct conf *conf, struct listener *listener, const char *
 
 // These three return false for a key that is not theirs, or that the report also has to name.
 
-static bool listener_key_take(struct conf *conf, const char *place, struct rt_bytes key,
-                              struct rt_bytes value) {
+static bool listener_key_apply(struct conf *conf, const char *place, struct rt_bytes key,
+                               struct rt_bytes value) {
     struct rt_arena *arena = &conf->import->arena;
-    if (is(key, "listener")) {
+    if (is_word(key, "listener")) {
         conf->last = conf->last->next = rt_arena_zero(arena, 1, sizeof(*conf->last));
-        port_take(conf, conf->last, place, value);
-    } else if (is(key, "port")) {
-        port_take(conf, &conf->common, place, value);
-    } else if (is(key, "bind_address")) {
+        port_parse(conf, conf->last, place, value);
+    } else if (is_word(key, "port")) {
+        port_parse(conf, &conf->common, place, value);
+    } else if (is_word(key, "bind_address")) {
         conf->common.host = rt_arena_text(arena, value);
-    } else if (is(key, "protocol")) {
-        conf->last->has_websockets = is(value, "websockets");
-    } else if (is(key, "use_username_as_clientid")) {
+    } else if (is_word(key, "protocol")) {
+        conf->last->has_websockets = is_word(value, "websockets");
+    } else if (is_word(key, "use_username_as_clientid")) {
         conf->last->security.names_clients_by_user = is_true(value);
     } else {
-        conf->last->has_tls |= is(key, "certfile");
+        conf->last->has_tls |= is_word(key, "certfile");
         return false;
     }
     return true;
 }
 
-static bool security_key_take(struct conf *conf, const char *place, struct rt_bytes key,
-                              struct rt_bytes value) {
+static bool security_key_apply(struct conf *conf, const char *place, struct rt_bytes key,
+                               struct rt_bytes value) {
     struct listener *listener = conf->is_per_listener ? conf->last : &conf->common;
     struct mosquitto_security *security = &listener->security;
-    if (is(key, "per_listener_settings")) {
+    if (is_word(key, "per_listener_settings")) {
         conf->is_per_listener = is_true(value);
-    } else if (is(key, "password_file")) {
+    } else if (is_word(key, "password_file")) {
         security->password_file = rt_arena_text(&conf->import->arena, value);
-    } else if (is(key, "acl_file")) {
+    } else if (is_word(key, "acl_file")) {
         security->acl_file = rt_arena_text(&conf->import->arena, value);
-    } else if (is(key, "allow_anonymous") || is(key, "listener_allow_anonymous")) {
-        if (begins(key, "listener")) listener = conf->last;
+    } else if (is_word(key, "allow_anonymous") || is_word(key, "listener_allow_anonymous")) {
+        if (has_prefix(key, "listener")) listener = conf->last;
         listener->security.allows_anonymous = is_true(value);
         listener->names_anonymous = true;
     } else if (rt_comma_list_has("plugin,auth_plugin,global_plugin,plugin_load", key)) {
         security->has_plugin = true;
-        conf->has_global_plugin |= is(key, "global_plugin") || is(key, "plugin_load");
+        conf->has_global_plugin |= is_word(key, "global_plugin") || is_word(key, "plugin_load");
         users_import_leave_out(conf->import, place,
                                "plugins, such as dynamic security, are not loaded, and their users "
                                "and rights are not read: write these as a password_file and an "
                                "acl_file");
     } else {
-        return begins(key, "plugin_") || begins(key, "auth_opt_") || begins(key, "auth_plugin_");
+        return has_prefix(key, "plugin_") || has_prefix(key, "auth_opt_") ||
+               has_prefix(key, "auth_plugin_");
     }
     return true;
 }
 
-static bool bridge_key_take(struct conf *conf, const char *place, struct rt_bytes key) {
-    if (is(key, "connection")) {
+static bool bridge_key_handle(struct conf *conf, const char *place, struct rt_bytes key) {
+    if (is_word(key, "connection")) {
         conf->is_in_bridge = true;
         users_import_note(conf->import, "%s: Geminga opens no bridge; let the other broker open it",
                           place);
         return true;
     }
     return conf->is_in_bridge &&
-           (begins(key, "bridge_") || begins(key, "remote_") || begins(key, "local_") ||
+           (has_prefix(key, "bridge_") || has_prefix(key, "remote_") || has_prefix(key, "local_") ||
             rt_comma_list_has("address,addresses,topic,cleansession,clientid,username,password,"
                               "keepalive_interval,idle_timeout,notifications,notification_topic,"
                               "notifications_local_only,restart_timeout,round_robin,start_type,"
@@ -214,7 +215,7 @@ static void key_report(struct conf *conf, const char *place, struct rt_bytes key
                        struct rt_bytes value) {
     const struct advice *advice = advices, *end = advices + sizeof(advices) / sizeof(advices[0]);
     while (advice < end && !rt_comma_list_has(advice->keys, key)) advice++;
-    if (advice < end && (!advice->text || is(value, "false"))) return;
+    if (advice < end && (!advice->text || is_word(value, "false"))) return;
     const char *what = rt_arena_print(&conf->import->arena, "%s: %.*s", place,
                                       (int)(key.size < SHOWN_MAX ? key.size : SHOWN_MAX), key.data);
     if (advice == end)
@@ -226,16 +227,17 @@ static void key_report(struct conf *conf, const char *place, struct rt_bytes key
 }
 
 // Reads keys up to an include_dir and returns its value, or empty bytes at the end of the file.
-static struct rt_bytes keys_take(struct conf *conf, struct mosquitto_lines *lines) {
+static struct rt_bytes keys_apply(struct conf *conf, struct mosquitto_lines *lines) {
     for (struct rt_bytes value; mosquitto_lines_next(lines, &value);) {
         const char *place = mosquitto_lines_place(conf->import, lines);
-        const struct rt_bytes key = mosquitto_word_take(&value, ' ');
+        const struct rt_bytes key = mosquitto_word_next(&value, ' ');
         if (!value.size || memchr(key.data, '\t', key.size) || memchr(key.data, '=', key.size))
             users_import_leave_out(conf->import, place, "expected a key, a space and a value");
-        else if (is(key, "include_dir"))
+        else if (is_word(key, "include_dir"))
             return value;
-        else if (!listener_key_take(conf, place, key, value) &&
-                 !security_key_take(conf, place, key, value) && !bridge_key_take(conf, place, key))
+        else if (!listener_key_apply(conf, place, key, value) &&
+                 !security_key_apply(conf, place, key, value) &&
+                 !bridge_key_handle(conf, place, key))
             key_report(conf, place, key, value);
     }
     return RT_BYTES(NULL, 0);
@@ -252,7 +254,7 @@ static int entry_compare(const void *a, const void *b) {
 }
 
 // As in Mosquitto, include_dir has no effect in an included file.
-static bool folder_take(struct conf *conf, const char *given) {
+static bool folder_include(struct conf *conf, const char *given) {
     struct users_import *import = conf->import;
     const char *folder = path_find(import, given);
     struct rt_dir_listing listing = {0};
@@ -267,7 +269,7 @@ static bool folder_take(struct conf *conf, const char *given) {
         if (!dot || dot == name || strcmp(dot, ".conf") != 0) continue;
         is_read = mosquitto_lines_open(
             import, rt_arena_print(&import->arena, "%s/%s", folder, name), &lines);
-        while (is_read && keys_take(conf, &lines).size) {
+        while (is_read && keys_apply(conf, &lines).size) {
         }
     }
     rt_dir_listing_fini(&listing);
@@ -356,8 +358,8 @@ bool mosquitto_conf_read(struct users_import *import, struct mosquitto_security 
     struct conf conf = {.import = import, .last = &conf.common};
     struct mosquitto_lines lines = {.path = import->source};
     if (!users_import_read(import, lines.path, &lines.rest)) return false;
-    for (struct rt_bytes folder; (folder = keys_take(&conf, &lines)).size;) {
-        if (!folder_take(&conf, rt_arena_text(&import->arena, folder))) return false;
+    for (struct rt_bytes folder; (folder = keys_apply(&conf, &lines)).size;) {
+        if (!folder_include(&conf, rt_arena_text(&import->arena, folder))) return false;
     }
     const struct listener *first = listeners_complete(&conf);
     const struct listener *chosen = listener_choose(first, import->flags->listener);

@@ -31,6 +31,6 @@ const char *mosquitto_lines_place(struct users_import *import,
 
 // Removes the text before the separator from `rest` and returns it. Both are trimmed of outer
 // blanks.
-struct rt_bytes mosquitto_word_take(struct rt_bytes *rest, char separator);
+struct rt_bytes mosquitto_word_next(struct rt_bytes *rest, char separator);
 
 #endif

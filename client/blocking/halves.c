@@ -81,7 +81,8 @@ int geminga_half_prepare(geminga_halves *halves, const char *id, const geminga_p
     return code;
 }
 
-static int decide(geminga_halves *halves, const char *id, bool commits, geminga_error *error) {
+static int verdict_send(geminga_halves *halves, const char *id, bool commits,
+                        geminga_error *error) {
     const geminga_property properties[] = {{"half.id", id},
                                            {"half.end", commits ? "commit" : "rollback"}};
     const geminga_payload verdict = {.data = "", .properties = properties, .property_count = 2};
@@ -98,11 +99,11 @@ static int decide(geminga_halves *halves, const char *id, bool commits, geminga_
 }
 
 int geminga_half_commit(geminga_halves *halves, const char *id, geminga_error *error) {
-    return decide(halves, id, true, error);
+    return verdict_send(halves, id, true, error);
 }
 
 int geminga_half_rollback(geminga_halves *halves, const char *id, geminga_error *error) {
-    return decide(halves, id, false, error);
+    return verdict_send(halves, id, false, error);
 }
 
 geminga_consumer *geminga_checker_open(geminga_halves *halves, geminga_error *error) {

@@ -18,7 +18,7 @@ static void on_begun(struct client_txn_beginning *begin, client_result result, c
     blocking_end(&beginning->call, result, why);
 }
 
-static void begin_run(struct rt_task *task) {
+static void begin_on_loop(struct rt_task *task) {
     struct blocking_call *call = rt_container_of(task, struct blocking_call, task);
     struct beginning *beginning = rt_container_of(call, struct beginning, call);
     client_txn_begin(beginning->transaction->client->client, &beginning->begin);
@@ -30,7 +30,7 @@ geminga_transaction *geminga_transaction_begin(geminga_client *client, uint32_t 
     struct beginning beginning = {.transaction = transaction,
                                   .begin = {.done = on_begun, .timeout_ms = timeout_ms}};
     transaction->client = client;
-    blocking_wait(client, &beginning.call, begin_run);
+    blocking_wait(client, &beginning.call, begin_on_loop);
     if (!blocking_answer(&beginning.call, error)) return transaction;
     rt_free(transaction);
     return NULL;
@@ -55,11 +55,11 @@ struct ending {
     bool commits;
 };
 
-static void on_ended(struct client_call *end, client_result result, const char *why) {
-    blocking_end(&rt_container_of(end, struct ending, end)->call, result, why);
+static void on_ended(struct client_call *end_now, client_result result, const char *why) {
+    blocking_end(&rt_container_of(end_now, struct ending, end)->call, result, why);
 }
 
-static void end_run(struct rt_task *task) {
+static void end_on_loop(struct rt_task *task) {
     struct blocking_call *call = rt_container_of(task, struct blocking_call, task);
     struct ending *ending = rt_container_of(call, struct ending, call);
     ending->end.done = on_ended;
@@ -69,17 +69,17 @@ static void end_run(struct rt_task *task) {
         client_txn_abort(ending->transaction->txn, &ending->end);
 }
 
-static int end(geminga_transaction *transaction, bool commits, geminga_error *error) {
+static int end_now(geminga_transaction *transaction, bool commits, geminga_error *error) {
     struct ending ending = {.transaction = transaction, .commits = commits};
-    blocking_wait(transaction->client, &ending.call, end_run);
+    blocking_wait(transaction->client, &ending.call, end_on_loop);
     rt_free(transaction);
     return blocking_answer(&ending.call, error);
 }
 
 int geminga_transaction_commit(geminga_transaction *transaction, geminga_error *error) {
-    return end(transaction, true, error);
+    return end_now(transaction, true, error);
 }
 
 int geminga_transaction_abort(geminga_transaction *transaction, geminga_error *error) {
-    return end(transaction, false, error);
+    return end_now(transaction, false, error);
 }

@@ -13,7 +13,7 @@ static struct keeper_step step_of(enum keeper_action action, int server, const c
 
 // Frees a server's volumes only if the metadata know all servers that stay. Otherwise they may be
 // another cluster's, or have other names of bookies, and nothing shows that a volume is not needed.
-static struct keeper_step free_claims(const struct keeper_tier *tier, int server) {
+static struct keeper_step claims_free_plan(const struct keeper_tier *tier, int server) {
     for (int i = 0; i < tier->wanted && i < tier->replicas; i++) {
         if (!tier->servers[i].is_member)
             return step_of(KEEPER_WAIT, i, "the metadata do not know it, so no volume is deleted");
@@ -23,13 +23,13 @@ static struct keeper_step free_claims(const struct keeper_tier *tier, int server
 
 // Frees the volumes of removed servers. An empty volume could be reused, but a used one belongs to
 // a former server, and its successor would refuse it.
-static struct keeper_step free_volumes(const struct keeper_tier *tier) {
+static struct keeper_step volumes_free_plan(const struct keeper_tier *tier) {
     for (int i = tier->replicas; i < KEEPER_SERVERS_MAX; i++) {
         const struct keeper_server *server = &tier->servers[i];
         if (server->has_pod) return step_of(KEEPER_WAIT, i, "its pod is ending");
         if (!server->has_claims || server->is_member) continue;
         return server->is_freeing ? step_of(KEEPER_WAIT, i, "its volumes are being deleted")
-                                  : free_claims(tier, i);
+                                  : claims_free_plan(tier, i);
     }
     return rest;
 }
@@ -37,7 +37,7 @@ static struct keeper_step free_volumes(const struct keeper_tier *tier) {
 // Forgets servers whose pods are gone. One that was removed by force and is wanted again comes back
 // with its data instead. So does a bookie that ledgers need: both copies of an entry may be on
 // bookies that were removed together.
-static struct keeper_step forget(const struct keeper_tier *tier) {
+static struct keeper_step forget_plan(const struct keeper_tier *tier) {
     for (int i = tier->replicas; i < KEEPER_SERVERS_MAX; i++) {
         if (!tier->servers[i].is_member || i < tier->wanted) continue;
         struct keeper_step step = step_of(KEEPER_FORGET, i, "its pod is gone");
@@ -50,7 +50,7 @@ static struct keeper_step forget(const struct keeper_tier *tier) {
 
 // MORE SERVERS
 
-static struct keeper_step join(const struct keeper_tier *tier) {
+static struct keeper_step join_plan(const struct keeper_tier *tier) {
     for (int i = 0; i < tier->replicas && i < tier->wanted && !tier->has_bookies; i++) {
         const struct keeper_server *server = &tier->servers[i];
         if (server->is_member) continue;
@@ -60,7 +60,7 @@ static struct keeper_step join(const struct keeper_tier *tier) {
     return rest;
 }
 
-static struct keeper_step grow(const struct keeper_tier *tier) {
+static struct keeper_step grow_plan(const struct keeper_tier *tier) {
     struct keeper_step step = step_of(KEEPER_SCALE, tier->replicas, "more servers are wanted");
     if (tier->wanted <= tier->replicas) return rest;
     // Metadata servers are added one at a time, since many new ones could form a majority without
@@ -72,7 +72,7 @@ static struct keeper_step grow(const struct keeper_tier *tier) {
 // FEWER SERVERS
 
 // The servers that stay have to run before another one leaves.
-static struct keeper_step await_others(const struct keeper_tier *tier) {
+static struct keeper_step wait_plan(const struct keeper_tier *tier) {
     for (int i = 0; i < tier->wanted; i++) {
         if (!tier->servers[i].is_running) return step_of(KEEPER_WAIT, i, "it does not run");
         if (!tier->servers[i].is_member)
@@ -81,7 +81,7 @@ static struct keeper_step await_others(const struct keeper_tier *tier) {
     return rest;
 }
 
-static struct keeper_step shrink(const struct keeper_tier *tier) {
+static struct keeper_step shrink_plan(const struct keeper_tier *tier) {
     int last = tier->replicas - 1;
     const struct keeper_server *server = &tier->servers[last];
     if (tier->wanted >= tier->replicas) return rest;
@@ -95,7 +95,7 @@ static struct keeper_step shrink(const struct keeper_tier *tier) {
 
 struct keeper_step keeper_plan(const struct keeper_tier *tier) {
     static struct keeper_step (*const parts[])(const struct keeper_tier *) = {
-        free_volumes, join, grow, forget, await_others, shrink};
+        volumes_free_plan, join_plan, grow_plan, forget_plan, wait_plan, shrink_plan};
     bool is_valid = tier->wanted > 0 && tier->wanted <= KEEPER_SERVERS_MAX && tier->replicas > 0 &&
                     tier->replicas <= KEEPER_SERVERS_MAX;
     if (!is_valid) return rest;

@@ -21,7 +21,7 @@ json_t *keeper_sizes_read(const json_t *set_object) {
 }
 
 // Claims are named TEMPLATE-SET-NUMBER.
-static bool is_of(const struct keeper_set *set, const char *claim, const char *template) {
+static bool is_claim_of(const struct keeper_set *set, const char *claim, const char *template) {
     size_t size = strlen(template);
     return strncmp(claim, template, size) == 0 && claim[size] == '-' &&
            strncmp(claim + size + 1, set->name, strlen(set->name)) == 0 &&
@@ -36,7 +36,7 @@ const char *keeper_claim_growth(const struct keeper_set *set, const json_t *size
     json_t *size;
     json_object_foreach((json_t *)sizes, template, size) {
         const char *wanted = json_string_value(size);
-        if (!wanted || !is_of(set, name, template)) continue;
+        if (!wanted || !is_claim_of(set, name, template)) continue;
         bool is_smaller = keeper_amount(now) > 0 && keeper_amount(wanted) > keeper_amount(now);
         return is_smaller ? wanted : NULL;
     }

@@ -4,7 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void end(int signal) {
+static void on_terminate(int signal) {
     (void)signal;
     _exit(0);
 }
@@ -15,8 +15,8 @@ static void reap(int signal) {
 }
 
 int main(void) {
-    signal(SIGINT, end);
-    signal(SIGTERM, end);
+    signal(SIGINT, on_terminate);
+    signal(SIGTERM, on_terminate);
     signal(SIGCHLD, reap);
     for (;;) pause();
 }

@@ -30,20 +30,20 @@ static void attempt_fail(struct meta_damage_sender *sender, rt_err err) {
     attempt_end(sender);
 }
 
-static void parent_created(struct meta_client_op *op, rt_err err,
-                           const struct proto_zk_reply *reply) {
+static void on_parent_created(struct meta_client_op *op, rt_err err,
+                              const struct proto_zk_reply *reply) {
     (void)reply;
     attempt_fail(rt_container_of(op, struct meta_damage_sender, op), err);
 }
 
-static void record_written(struct meta_client_op *op, rt_err err,
-                           const struct proto_zk_reply *reply) {
+static void on_record_written(struct meta_client_op *op, rt_err err,
+                              const struct proto_zk_reply *reply) {
     struct meta_damage_sender *sender = rt_container_of(op, struct meta_damage_sender, op);
     char path[PATH_SIZE];
     (void)reply;
     if (sender->log && op->zk_err == PROTO_ZK_ERR_NONODE)
         return meta_client_create(op->client, op, path_of(sender, META_DAMAGE_PARENT, path),
-                                  (struct rt_bytes){0}, 0, NULL, parent_created);
+                                  (struct rt_bytes){0}, 0, NULL, on_parent_created);
     if (err) return attempt_fail(sender, err);
     sender->sent_version = sender->sending_version;
     attempt_end(sender);
@@ -65,15 +65,16 @@ static void record_update(struct meta_damage_sender *sender, struct rt_bytes rec
         sender->sent_version = sender->sending_version;
         attempt_end(sender);
     } else if (version == NO_RECORD) {
-        meta_client_create(op->client, op, path, rt_buf_bytes(&lines), 0, NULL, record_written);
+        meta_client_create(op->client, op, path, rt_buf_bytes(&lines), 0, NULL, on_record_written);
     } else {
-        meta_client_set(op->client, op, path, rt_buf_bytes(&lines), version, record_written);
+        meta_client_set(op->client, op, path, rt_buf_bytes(&lines), version, on_record_written);
     }
     rt_buf_fini(&lines);
     rt_free(list);
 }
 
-static void record_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_record_read(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct meta_damage_sender *sender = rt_container_of(op, struct meta_damage_sender, op);
     if (!sender->log) return attempt_end(sender);
     if (!err) return record_update(sender, reply->body.data, reply->body.stat.version);
@@ -88,10 +89,10 @@ static void attempt_start(struct rt_timer *timer) {
     if (!client) return attempt_end(sender);
     sender->is_busy = true;
     meta_client_get(client, &sender->op, path_of(sender, META_DAMAGE_PATH, path), NULL,
-                    record_read);
+                    on_record_read);
 }
 
-static void reported(struct rt_damage_follower *follower) {
+static void on_damage_reported(struct rt_damage_follower *follower) {
     struct meta_damage_sender *sender =
         rt_container_of(follower, struct meta_damage_sender, follower);
     if (!sender->is_busy && !rt_timer_is_armed(&sender->again)) rt_timer_after(&sender->again, 0);
@@ -99,11 +100,13 @@ static void reported(struct rt_damage_follower *follower) {
 
 void meta_damage_sender_start(struct meta_damage_sender *sender, struct rt_loop *loop,
                               struct rt_damage_log *log, const char *root) {
-    *sender = (struct meta_damage_sender){
-        .client = sender->client, .log = log, .root = root, .follower.reported = reported};
+    *sender = (struct meta_damage_sender){.client = sender->client,
+                                          .log = log,
+                                          .root = root,
+                                          .follower.reported = on_damage_reported};
     rt_timer_init(&sender->again, loop, attempt_start, "damage.send");
     rt_damage_log_follow(log, &sender->follower);
-    if (rt_damage_log_version(log)) reported(&sender->follower);
+    if (rt_damage_log_version(log)) on_damage_reported(&sender->follower);
 }
 
 void meta_damage_sender_stop(struct meta_damage_sender *sender) {

@@ -13,7 +13,7 @@ enum { TEXT_SIZE = 512, NAME_SIZE = 96 };
 #define STATE_PATH RT_BYTES_LITERAL("/pulsar/migration-coordinator/migration")
 static const char participants[] = "/pulsar/migration-coordinator/participants";
 
-static void look(struct meta_migration *migration);
+static void state_read(struct meta_migration *migration);
 
 // THE RECORD: {"phase":"COPYING","targetUrl":"oxia://..."}
 
@@ -31,20 +31,20 @@ static bool may_write(struct rt_bytes phase) {
 
 // REPORTING TO THE SERVER
 
-static void tell_problem(struct meta_migration *migration, const char *problem) {
+static void problem_notify(struct meta_migration *migration, const char *problem) {
     migration->is_over = true;
     migration->told(migration, problem);
 }
 
-static void tell_move(struct meta_migration *migration, struct rt_bytes phase,
-                      struct rt_bytes target) {
+static void move_notify(struct meta_migration *migration, struct rt_bytes phase,
+                        struct rt_bytes target) {
     char text[TEXT_SIZE];
     bool has_moved = rt_bytes_equal(phase, RT_BYTES_LITERAL("COMPLETED"));
     snprintf(text, sizeof(text), "the cluster's metadata %s to %.*s (phase %.*s in %s)",
              has_moved ? "has moved" : "is being moved", (int)target.size,
              (const char *)target.data, (int)phase.size, (const char *)phase.data,
              (const char *)STATE_PATH.data);
-    tell_problem(migration, text);
+    problem_notify(migration, text);
 }
 
 // STEPS: read the record, then register below participants.
@@ -55,7 +55,7 @@ static bool is_watched(const struct meta_migration *migration) {
 }
 
 // Returns true if the guard is being closed. A session that is ending still calls its watches.
-static bool maybe_closed(struct meta_migration *migration) {
+static bool close_continue(struct meta_migration *migration) {
     if (!migration->closed) return false;
     if (migration->is_busy || is_watched(migration)) return true;
     rt_arena_fini(&migration->arena);
@@ -63,7 +63,7 @@ static bool maybe_closed(struct meta_migration *migration) {
     return true;
 }
 
-static void know(struct meta_migration *migration) {
+static void ready_notify(struct meta_migration *migration) {
     if (migration->is_known) return;
     migration->is_known = true;
     migration->told(migration, NULL);
@@ -71,31 +71,32 @@ static void know(struct meta_migration *migration) {
 
 // Retries later, except after RT_EACCESS: a server that is not allowed to register still sees the
 // state, and stops when a migration starts.
-static void failed(struct meta_migration *migration, const char *what, rt_err err) {
+static void failure_handle(struct meta_migration *migration, const char *what, rt_err err) {
     rt_log_warn("migration", "%s path=%s err=%s", what, (const char *)STATE_PATH.data,
                 rt_err_name(err));
     if (err == RT_EACCESS)
-        know(migration);
+        ready_notify(migration);
     else
         rt_timer_retry(&migration->again, RT_RETRY_LONG);
 }
 
-static void join(struct meta_migration *migration);
+static void migration_join(struct meta_migration *migration);
 
 static void on_joined(struct meta_record_op *op, rt_err err) {
     struct meta_migration *migration = rt_container_of(op, struct meta_migration, op);
     migration->is_busy = false;
-    if (maybe_closed(migration)) return;
-    if (migration->looks_again) return look(migration);
-    if (err == RT_EEXIST) return join(migration);  // with another name
+    if (close_continue(migration)) return;
+    if (migration->looks_again) return state_read(migration);
+    if (err == RT_EEXIST) return migration_join(migration);  // with another name
     if (err)
-        failed(migration, "this server cannot take part in migrations of the metadata", err);
+        failure_handle(migration, "this server cannot take part in migrations of the metadata",
+                       err);
     else
-        know(migration);
+        ready_notify(migration);
 }
 
 // The node of an earlier session may still exist, so each node gets a random name.
-static void join(struct meta_migration *migration) {
+static void migration_join(struct meta_migration *migration) {
     char path[NAME_SIZE];
     uint64_t number;
     rt_machine_entropy(rt_loop_machine(migration->loop), &number, sizeof(number));
@@ -105,49 +106,49 @@ static void join(struct meta_migration *migration) {
                                  RT_BYTES_LITERAL(""), on_joined);
 }
 
-static void on_looked(struct meta_record_op *op, rt_err err) {
+static void on_state_read(struct meta_record_op *op, rt_err err) {
     struct meta_migration *migration = rt_container_of(op, struct meta_migration, op);
     migration->is_busy = false;
-    if (maybe_closed(migration)) return;
-    if (migration->looks_again) return look(migration);
+    if (close_continue(migration)) return;
+    if (migration->looks_again) return state_read(migration);
     if (err == RT_EACCESS) {
         char text[TEXT_SIZE];
         snprintf(text, sizeof(text), "%s cannot be read: %s", (const char *)STATE_PATH.data,
                  rt_err_text(err));
-        return tell_problem(migration, text);
+        return problem_notify(migration, text);
     }
     if (err && err != RT_ENOTFOUND)
-        return failed(migration, "the state of a metadata migration cannot be read", err);
+        return failure_handle(migration, "the state of a metadata migration cannot be read", err);
     struct rt_bytes phase = {0};
     if (!err) phase = member_text(migration, "phase");
     if (!err && !may_write(phase))
-        tell_move(migration, phase, member_text(migration, "targetUrl"));
+        move_notify(migration, phase, member_text(migration, "targetUrl"));
     else
-        join(migration);
+        migration_join(migration);
 }
 
-static void look(struct meta_migration *migration) {
+static void state_read(struct meta_migration *migration) {
     migration->is_busy = true;
     migration->looks_again = false;
     rt_arena_clear(&migration->arena);
     meta_record_follow(migration->records, &migration->op, STATE_PATH, &migration->arena,
-                       &migration->watch, on_looked);
+                       &migration->watch, on_state_read);
 }
 
 // Called when the record has changed, or the session that owns the participant node has ended.
 static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct meta_migration *migration = rt_container_of(watch, struct meta_migration, watch);
     (void)event;
-    if (maybe_closed(migration) || migration->is_over) return;
+    if (close_continue(migration) || migration->is_over) return;
     if (migration->is_busy)
         migration->looks_again = true;
     else
-        look(migration);
+        state_read(migration);
 }
 
-static void look_again(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     struct meta_migration *migration = rt_container_of(timer, struct meta_migration, again);
-    if (!migration->is_busy && !migration->closed && !migration->is_over) look(migration);
+    if (!migration->is_busy && !migration->closed && !migration->is_over) state_read(migration);
 }
 
 // OPENING AND CLOSING
@@ -157,8 +158,8 @@ void meta_migration_open(struct meta_migration *migration, struct rt_loop *loop,
     migration->loop = loop;
     migration->records = records;
     migration->watch.fired = on_changed;
-    rt_timer_init(&migration->again, loop, look_again, "migration.again");
-    look(migration);
+    rt_timer_init(&migration->again, loop, retry_fire, "migration.again");
+    state_read(migration);
 }
 
 void meta_migration_close(struct meta_migration *migration, struct rt_task *closed) {
@@ -168,5 +169,5 @@ void meta_migration_close(struct meta_migration *migration, struct rt_task *clos
     if (migration->is_busy)
         meta_record_cancel(&migration->op);
     else
-        maybe_closed(migration);
+        close_continue(migration);
 }

@@ -90,7 +90,7 @@ static rt_err last_known_read(struct meta_mirror *mirror, struct meta_record_op 
 
 // OPERATIONS THAT WAIT
 
-static void maybe_free(struct meta_mirror *mirror) {
+static void free_if_idle(struct meta_mirror *mirror) {
     if (!mirror->is_copy_closed || !rt_list_is_empty(&mirror->calls)) return;
     rt_defer(mirror->loop, mirror->closed);
     rt_free(mirror);
@@ -189,7 +189,7 @@ static void on_changed(struct meta_record_op *change, rt_err err) {
     if (call->owner) call->owner->version = change->version;
     if (call->owner) call->owner->made_zxid = change->made_zxid;
     call_end(call, err);
-    maybe_free(mirror);
+    free_if_idle(mirror);
 }
 
 static void change_send(struct mirror_call *call) {
@@ -286,7 +286,7 @@ rt_err meta_mirror_open(struct rt_loop *loop, const struct meta_mirror_options *
 static void on_copy_closed(struct rt_task *task) {
     struct meta_mirror *mirror = rt_container_of(task, struct meta_mirror, copy_closed);
     mirror->is_copy_closed = true;
-    maybe_free(mirror);
+    free_if_idle(mirror);
 }
 
 void meta_mirror_close(struct meta_mirror *mirror, struct rt_task *closed) {

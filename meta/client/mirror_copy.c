@@ -101,7 +101,7 @@ static int32_t node_update(struct mirror_node *node, const struct meta_record_op
 // FETCHING
 
 static void scan_continue(struct mirror_copy *copy);
-static void maybe_closed(struct mirror_copy *copy);
+static void close_if_idle(struct mirror_copy *copy);
 
 // Abandons the scan. The copy lacks something, so it is not trusted until another scan is complete.
 static void scan_abandon(struct mirror_copy *copy, struct rt_bytes path, rt_err err) {
@@ -127,7 +127,7 @@ static void fetch_free(struct mirror_fetch *fetch) {
     copy->fetch_count--;
     rt_arena_fini(&fetch->arena);
     rt_free(fetch);
-    if (copy->closed) return maybe_closed(copy);
+    if (copy->closed) return close_if_idle(copy);
     scan_continue(copy);
 }
 
@@ -243,7 +243,7 @@ static void on_watching(struct meta_client_op *op, rt_err err, const struct prot
     scan_begin(copy);
 }
 
-static void watch_ask(struct rt_timer *retry) {
+static void watch_request(struct rt_timer *retry) {
     struct mirror_copy *copy = rt_container_of(retry, struct mirror_copy, retry);
     rt_timer_cancel(retry);
     if (copy->is_asking_watch || !is_connected(copy)) return;
@@ -255,7 +255,7 @@ static void watch_ask(struct rt_timer *retry) {
 static void on_state(struct meta_session_chain *session, enum meta_client_state state) {
     struct mirror_copy *copy = rt_container_of(session, struct mirror_copy, session);
     copy->is_scanning = copy->is_scanned = false;
-    if (state == META_CLIENT_CONNECTED) watch_ask(&copy->retry);
+    if (state == META_CLIENT_CONNECTED) watch_request(&copy->retry);
 }
 
 static void on_replaced(struct meta_session_chain *session, struct meta_client *old) {
@@ -278,11 +278,11 @@ rt_err mirror_copy_open(struct mirror_copy *copy, struct rt_loop *loop,
     copy->changes.fired = on_change;
     meta_client_watches_init(&copy->watches);
     rt_list_init(&copy->unscanned);
-    rt_timer_init(&copy->retry, loop, watch_ask, "mirror.retry");
+    rt_timer_init(&copy->retry, loop, watch_request, "mirror.retry");
     return RT_OK;
 }
 
-static void maybe_closed(struct mirror_copy *copy) {
+static void close_if_idle(struct mirror_copy *copy) {
     struct mirror_node *node, *next;
     if (copy->closing_count > 0 || copy->fetch_count > 0) return;
     HASH_ITER (hh, copy->nodes, node, next) node_free(copy, node);
@@ -293,13 +293,13 @@ static void maybe_closed(struct mirror_copy *copy) {
 static void on_records_closed(struct rt_task *task) {
     struct mirror_copy *copy = rt_container_of(task, struct mirror_copy, records_closed);
     copy->closing_count--;
-    maybe_closed(copy);
+    close_if_idle(copy);
 }
 
 static void on_session_closed(struct rt_task *task) {
     struct mirror_copy *copy = rt_container_of(task, struct mirror_copy, session_closed);
     copy->closing_count--;
-    maybe_closed(copy);
+    close_if_idle(copy);
 }
 
 void mirror_copy_close(struct mirror_copy *copy, struct rt_task *closed) {

@@ -17,7 +17,7 @@ enum {
 
 static const char component[] = "meta-client";
 
-static void report(struct rt_timer *timer) {
+static void report_fire(struct rt_timer *timer) {
     struct meta_client *client = rt_container_of(timer, struct meta_client, outage.timer);
     struct meta_client_outage *outage = &client->outage;
     struct rt_buf servers = {0};
@@ -55,7 +55,7 @@ static void metrics_register(struct meta_client *client) {
 }
 
 void meta_client_outage_init(struct meta_client *client) {
-    rt_timer_init(&client->outage.timer, client->loop, report, "meta client outage");
+    rt_timer_init(&client->outage.timer, client->loop, report_fire, "meta client outage");
     client->outage.since_ns = rt_loop_now(client->loop);
     client->outage.err = RT_ETIMEDOUT;
     snprintf(client->outage.reason, sizeof(client->outage.reason), "%s",

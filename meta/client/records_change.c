@@ -11,12 +11,13 @@ enum { ROUNDS_MAX = 1000 };  // attempts to delete a record while others are cre
 
 // LOST REPLIES: the stored record shows whether the change was made. For a create, `version` is -1.
 
-static void create_step(struct meta_record_request *request);
+static void record_create_send(struct meta_record_request *request);
 
-static void compare_answered(struct meta_record_request *request, int32_t zk_err,
+static void on_compare_reply(struct meta_record_request *request, int32_t zk_err,
                              const struct proto_zk_reply *reply) {
     bool is_create = request->version < 0;
-    if (zk_err == PROTO_ZK_ERR_NONODE && is_create) return meta_request_go(request, create_step);
+    if (zk_err == PROTO_ZK_ERR_NONODE && is_create)
+        return meta_request_go(request, record_create_send);
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     if (request->is_too_big && reply->body.stat.version <= request->version)
         return meta_request_end(request, RT_ETOOBIG);
@@ -30,24 +31,24 @@ static void compare_answered(struct meta_record_request *request, int32_t zk_err
     meta_request_end(request, RT_OK);
 }
 
-static void compare_step(struct meta_record_request *request) {
-    request->answered = compare_answered;
+static void compare_send(struct meta_record_request *request) {
+    request->answered = on_compare_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_get(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path), NULL,
                     meta_retry_op_replied);
 }
 
-static void verify_answered(struct meta_record_request *request, int32_t zk_err,
-                            const struct proto_zk_reply *reply) {
+static void on_sync_reply(struct meta_record_request *request, int32_t zk_err,
+                          const struct proto_zk_reply *reply) {
     (void)reply;
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
-    meta_request_go(request, compare_step);
+    meta_request_go(request, compare_send);
 }
 
 // Checks whether the change was made. Callers take RT_ETOOBIG to mean that it was not, but an
 // earlier attempt may have reached a server that accepted it.
-static void verify_step(struct meta_record_request *request) {
-    request->answered = verify_answered;
+static void sync_send(struct meta_record_request *request) {
+    request->answered = on_sync_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_sync(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
                      meta_retry_op_replied);
@@ -56,7 +57,7 @@ static void verify_step(struct meta_record_request *request) {
 // CREATING: tries the record first. If its parent is missing, creates the parents from the top,
 // then the record again.
 
-static void parent_step(struct meta_record_request *request);
+static void parent_create_send(struct meta_record_request *request);
 
 static void create_send(struct meta_record_request *request, struct rt_bytes path,
                         struct rt_bytes data, int32_t mode) {
@@ -70,32 +71,32 @@ static void create_send(struct meta_record_request *request, struct rt_bytes pat
                                request->guard_version, meta_retry_op_replied);
 }
 
-static void parent_answered(struct meta_record_request *request, int32_t zk_err,
+static void on_parent_reply(struct meta_record_request *request, int32_t zk_err,
                             const struct proto_zk_reply *reply) {
     (void)reply;
     if (zk_err && zk_err != PROTO_ZK_ERR_NODEEXISTS)
         return meta_request_end(request, meta_err_from_zk(zk_err));
     const uint8_t *rest = request->path.data + request->parent_size + 1;
     const uint8_t *next = memchr(rest, '/', request->path.size - request->parent_size - 1);
-    if (!next) return meta_request_go(request, create_step);
+    if (!next) return meta_request_go(request, record_create_send);
     request->parent_size = (size_t)(next - request->path.data);
-    meta_request_go(request, parent_step);
+    meta_request_go(request, parent_create_send);
 }
 
-static void parent_step(struct meta_record_request *request) {
-    request->answered = parent_answered;
+static void parent_create_send(struct meta_record_request *request) {
+    request->answered = on_parent_reply;
     create_send(request, RT_BYTES(request->path.data, request->parent_size), RT_BYTES(NULL, 0), 0);
 }
 
-static void create_answered(struct meta_record_request *request, int32_t zk_err,
+static void on_create_reply(struct meta_record_request *request, int32_t zk_err,
                             const struct proto_zk_reply *reply) {
     if (zk_err == PROTO_ZK_ERR_NODEEXISTS && request->retry.is_uncertain)
-        return meta_request_go(request, compare_step);
+        return meta_request_go(request, compare_send);
     if (zk_err == PROTO_ZK_ERR_NONODE) {
         const uint8_t *next = memchr(request->path.data + 1, '/', request->path.size - 1);
         if (!next || request->needs_parent) return meta_request_end(request, RT_ENOTFOUND);
         request->parent_size = (size_t)(next - request->path.data);
-        return meta_request_go(request, parent_step);
+        return meta_request_go(request, parent_create_send);
     }
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     if (request->guard_size) return meta_request_end(request, RT_OK);
@@ -104,8 +105,8 @@ static void create_answered(struct meta_record_request *request, int32_t zk_err,
     meta_request_end(request, RT_OK);
 }
 
-static void create_step(struct meta_record_request *request) {
-    request->answered = create_answered;
+static void record_create_send(struct meta_record_request *request) {
+    request->answered = on_create_reply;
     create_send(request, rt_buf_bytes(&request->path), rt_buf_bytes(&request->data),
                 request->is_ephemeral ? PROTO_ZK_MODE_EPHEMERAL : 0);
 }
@@ -116,26 +117,26 @@ static void data_keep(struct meta_record_request *request, struct rt_bytes data)
     rt_buf_append(&request->data, data);
 }
 
-static void create(struct meta_records *records, struct meta_record_op *op,
-                   const struct meta_record_arguments *arguments, bool is_ephemeral) {
+static void create_start(struct meta_records *records, struct meta_record_op *op,
+                         const struct meta_record_arguments *arguments, bool is_ephemeral) {
     assert(arguments->path.size > 1 && arguments->path.data[0] == '/');
     struct meta_record_request *request =
         meta_request_new(records, op, arguments->path, arguments->done);
     data_keep(request, arguments->data);
     request->version = -1;
-    request->verify = verify_step;
+    request->verify = sync_send;
     request->is_ephemeral = is_ephemeral;
     request->needs_parent = arguments->needs_parent;
     request->guard_size = arguments->guard_size;
     request->guard_version = arguments->version;
-    meta_request_go(request, create_step);
+    meta_request_go(request, record_create_send);
 }
 
 void meta_record_create(struct meta_records *records, struct meta_record_op *op,
                         struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done) {
     const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done};
     if (meta_records_mount_start(records, op, &arguments)) return;
-    create(records, op, &arguments, false);
+    create_start(records, op, &arguments, false);
 }
 
 void meta_record_create_child(struct meta_records *records, struct meta_record_op *op,
@@ -143,78 +144,78 @@ void meta_record_create_child(struct meta_records *records, struct meta_record_o
                               meta_record_done_fn *done) {
     const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done,
                                                     .needs_parent = true};
-    create(records, op, &arguments, false);
+    create_start(records, op, &arguments, false);
 }
 
 void meta_record_create_ephemeral(struct meta_records *records, struct meta_record_op *op,
                                   struct rt_bytes path, struct rt_bytes data,
                                   meta_record_done_fn *done) {
     const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done};
-    create(records, op, &arguments, true);
+    create_start(records, op, &arguments, true);
 }
 
 // WRITING AND DELETING. ZooKeeper compares only versions, which begin at 0 in each new record. So
 // a change that names its record asks for the record's creation first, and again after each lost
 // reply: every change that is sent follows a check on the same connection by one round trip.
 
-static void write_answered(struct meta_record_request *request, int32_t zk_err,
+static void on_write_reply(struct meta_record_request *request, int32_t zk_err,
                            const struct proto_zk_reply *reply) {
     if (zk_err == PROTO_ZK_ERR_BADVERSION && request->retry.is_uncertain)
-        return meta_request_go(request, compare_step);
+        return meta_request_go(request, compare_send);
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     request->version = reply->body.stat.version;
     request->made_zxid = reply->body.stat.czxid;
     meta_request_end(request, RT_OK);
 }
 
-static void write_step(struct meta_record_request *request) {
-    request->answered = write_answered;
+static void write_send(struct meta_record_request *request) {
+    request->answered = on_write_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_set(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
                     rt_buf_bytes(&request->data), request->version, meta_retry_op_replied);
 }
 
-static void delete_answered(struct meta_record_request *request, int32_t zk_err,
+static void on_delete_reply(struct meta_record_request *request, int32_t zk_err,
                             const struct proto_zk_reply *reply) {
     (void)reply;
     bool was_us = zk_err == PROTO_ZK_ERR_NONODE && request->retry.is_uncertain;
     meta_request_end(request, zk_err && !was_us ? meta_err_from_zk(zk_err) : RT_OK);
 }
 
-static void delete_step(struct meta_record_request *request) {
-    request->answered = delete_answered;
+static void delete_send(struct meta_record_request *request) {
+    request->answered = on_delete_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_delete(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
                        request->version, meta_retry_op_replied);
 }
 
-static void version_answered(struct meta_record_request *request, int32_t zk_err,
-                             const struct proto_zk_reply *reply) {
+static void on_multi_reply(struct meta_record_request *request, int32_t zk_err,
+                           const struct proto_zk_reply *reply) {
     (void)reply;
     meta_request_end(request, zk_err ? meta_err_from_zk(zk_err) : RT_OK);
 }
 
 // Checks the version in a transaction. The leader answers that, so no lagging server can confirm an
 // old version.
-static void version_step(struct meta_record_request *request) {
+static void version_check_send(struct meta_record_request *request) {
     const struct proto_zk_op check = {
         .opcode = PROTO_ZK_OP_CHECK, .versioned = {rt_buf_bytes(&request->path), request->version}};
-    request->answered = version_answered;
+    request->answered = on_multi_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_multi(request->retry.client, &request->retry.op, &check, 1, meta_retry_op_replied);
 }
 
 // Leaves `step` as it is, so that the check is repeated with the change.
-static void check_answered(struct meta_record_request *request, int32_t zk_err,
-                           const struct proto_zk_reply *reply) {
-    if (zk_err && request->change == delete_step) return delete_answered(request, zk_err, reply);
+static void on_zxid_check_reply(struct meta_record_request *request, int32_t zk_err,
+                                const struct proto_zk_reply *reply) {
+    if (zk_err && request->change == delete_send) return on_delete_reply(request, zk_err, reply);
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     if (reply->body.stat.czxid != request->made_zxid) return meta_request_end(request, RT_EAGAIN);
     request->change(request);
 }
 
-static void check_step(struct meta_record_request *request) {
-    request->answered = check_answered;
+static void zxid_check_send(struct meta_record_request *request) {
+    request->answered = on_zxid_check_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_exists(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
                        NULL, meta_retry_op_replied);
@@ -226,15 +227,15 @@ void meta_record_change(struct meta_records *records, struct meta_record_op *op,
     arguments.done = done;
     assert(change->verb >= META_RECORD_CREATE);
     if (meta_records_mount_start(records, op, &arguments)) return;
-    if (change->verb == META_RECORD_CREATE) return create(records, op, &arguments, false);
+    if (change->verb == META_RECORD_CREATE) return create_start(records, op, &arguments, false);
     struct meta_record_request *request = meta_request_new(records, op, change->path, done);
     data_keep(request, change->data);
     request->version = change->version;
     request->made_zxid = change->made_zxid;
-    request->change = change->verb == META_RECORD_WRITE ? write_step : delete_step;
-    if (change->verb == META_RECORD_CHECK) request->change = version_step;
-    if (change->verb == META_RECORD_WRITE && change->version >= 0) request->verify = verify_step;
-    meta_request_go(request, change->made_zxid ? check_step : request->change);
+    request->change = change->verb == META_RECORD_WRITE ? write_send : delete_send;
+    if (change->verb == META_RECORD_CHECK) request->change = version_check_send;
+    if (change->verb == META_RECORD_WRITE && change->version >= 0) request->verify = sync_send;
+    meta_request_go(request, change->made_zxid ? zxid_check_send : request->change);
 }
 
 void meta_record_write(struct meta_records *records, struct meta_record_op *op,
@@ -270,8 +271,8 @@ static struct proto_zk_op change_op(const struct meta_record_arguments *change) 
                                 .versioned = {change->path, change->version}};
 }
 
-static void commit_step(struct meta_record_request *request) {
-    request->answered = version_answered;
+static void commit_send(struct meta_record_request *request) {
+    request->answered = on_multi_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     struct proto_zk_op *ops = rt_alloc_zero(request->change_count, sizeof(*ops));
     for (size_t i = 0; i < request->change_count; i++) ops[i] = change_op(&request->changes[i]);
@@ -288,61 +289,61 @@ void meta_records_commit(struct meta_records *records, struct meta_record_op *op
     request->changes = changes;
     request->change_count = count;
     request->made_zxid = changes->made_zxid;
-    request->change = commit_step;
-    meta_request_go(request, request->made_zxid ? check_step : commit_step);
+    request->change = commit_send;
+    meta_request_go(request, request->made_zxid ? zxid_check_send : commit_send);
 }
 
 // DELETING WHAT WAS READ: counts the nodes that the parent has ever had, then makes sure that the
 // record is still the same, and deletes it if no node was created since the count.
 
-static void count_step(struct meta_record_request *request);
+static void parent_stat_send(struct meta_record_request *request);
 
-static void removal_answered(struct meta_record_request *request, int32_t zk_err,
-                             const struct proto_zk_reply *reply) {
+static void on_guarded_delete_reply(struct meta_record_request *request, int32_t zk_err,
+                                    const struct proto_zk_reply *reply) {
     (void)reply;
     if (zk_err != PROTO_ZK_ERR_NONODE && zk_err != PROTO_ZK_ERR_BADVERSION)
         return meta_request_end(request, zk_err ? meta_err_from_zk(zk_err) : RT_OK);
-    if (++request->rounds < ROUNDS_MAX) return meta_request_go(request, count_step);
+    if (++request->rounds < ROUNDS_MAX) return meta_request_go(request, parent_stat_send);
     rt_log_warn("metadata",
                 "cannot delete a record, since others are created all the time path=%.*s",
                 (int)request->path.size, (const char *)request->path.data);
     meta_request_end(request, RT_EIO);
 }
 
-static void removal_step(struct meta_record_request *request) {
-    request->answered = removal_answered;
+static void guarded_delete_send(struct meta_record_request *request) {
+    request->answered = on_guarded_delete_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_delete_sole(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
                             request->version, request->creates, meta_retry_op_replied);
 }
 
-static void same_answered(struct meta_record_request *request, int32_t zk_err,
-                          const struct proto_zk_reply *reply) {
+static void on_recheck_reply(struct meta_record_request *request, int32_t zk_err,
+                             const struct proto_zk_reply *reply) {
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     bool is_same = reply->body.stat.czxid == request->made_zxid &&
                    reply->body.stat.version == request->version;
     if (!is_same) return meta_request_end(request, RT_EAGAIN);
-    meta_request_go(request, removal_step);
+    meta_request_go(request, guarded_delete_send);
 }
 
-static void same_step(struct meta_record_request *request) {
-    request->answered = same_answered;
+static void recheck_send(struct meta_record_request *request) {
+    request->answered = on_recheck_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_exists(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
                        NULL, meta_retry_op_replied);
 }
 
-static void count_answered(struct meta_record_request *request, int32_t zk_err,
-                           const struct proto_zk_reply *reply) {
+static void on_parent_stat_reply(struct meta_record_request *request, int32_t zk_err,
+                                 const struct proto_zk_reply *reply) {
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     const struct proto_zk_stat *stat = &reply->body.stat;
     // cversion counts creations and deletions together, so this derives the number of creations.
     request->creates = (int32_t)(((uint32_t)stat->cversion + (uint32_t)stat->children) / 2);
-    meta_request_go(request, same_step);
+    meta_request_go(request, recheck_send);
 }
 
-static void count_step(struct meta_record_request *request) {
-    request->answered = count_answered;
+static void parent_stat_send(struct meta_record_request *request) {
+    request->answered = on_parent_stat_reply;
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_exists(request->retry.client, &request->retry.op,
                        proto_zk_path_parent(rt_buf_bytes(&request->path)), NULL,
@@ -352,11 +353,11 @@ static void count_step(struct meta_record_request *request) {
 // Deletes a record of this session without counting the parent's nodes, since it stays until the
 // session ends or this process deletes it. On a retry after a lost reply it may be another record,
 // so then they are counted.
-static void own_step(struct meta_record_request *request) {
+static void own_delete_begin(struct meta_record_request *request) {
     if (!meta_retry_op_has_client(&request->retry)) return;
     bool is_own = request->session == meta_client_session_id(request->retry.client);
-    if (request->retry.is_uncertain || !is_own) return meta_request_go(request, count_step);
-    delete_step(request);
+    if (request->retry.is_uncertain || !is_own) return meta_request_go(request, parent_stat_send);
+    delete_send(request);
 }
 
 void meta_record_delete_read(struct meta_records *records, struct meta_record_op *op,
@@ -366,7 +367,7 @@ void meta_record_delete_read(struct meta_records *records, struct meta_record_op
     request->version = read.version;
     request->session = read.session;
     request->made_zxid = read.made_zxid;
-    meta_request_go(request, own_step);
+    meta_request_go(request, own_delete_begin);
 }
 
 struct own_deletion {

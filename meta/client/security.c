@@ -98,8 +98,8 @@ static rt_err protection_fill(struct meta_security *security, const char *ledger
     return RT_OK;
 }
 
-static rt_err security_make(const struct meta_security_values *values, const char *ledgers_root,
-                            struct meta_security **made, struct rt_why *why) {
+static rt_err security_build(const struct meta_security_values *values, const char *ledgers_root,
+                             struct meta_security **made, struct rt_why *why) {
     struct meta_security *security = RT_NEW(struct meta_security);
     rt_err err = tls_fill(security, values, why);
     if (!err) err = login_read(security, values->login_file, why);
@@ -132,7 +132,7 @@ static rt_err security_load(const struct rt_option_table *keys,
     struct rt_config_report report = {0};
     rt_err err = rt_config_load(keys, &values, source, &report, NULL, NULL);
     err =
-        err ? first_error_copy(&report, why) : security_make(&values, ledgers_root, security, why);
+        err ? first_error_copy(&report, why) : security_build(&values, ledgers_root, security, why);
     rt_config_report_fini(&report);
     rt_config_fini(keys, &values);
     return err;
@@ -149,7 +149,7 @@ static const char *value_text(const struct rt_option *option,
 rt_err meta_security_open_now(const struct meta_security_source *source,
                               struct meta_security **security, struct rt_why *why) {
     if (!source->file || !source->file[0])
-        return security_make(source->values, source->ledgers_root, security, why);
+        return security_build(source->values, source->ledgers_root, security, why);
     struct rt_option rows[OPTION_COUNT];
     struct rt_option_table keys = table;
     for (size_t i = 0; i < OPTION_COUNT; i++) {

@@ -15,7 +15,7 @@ static const unsigned legal_moves[] = {
     [RAFT_LEADER] = 1u << RAFT_FOLLOWER,
 };
 
-static void become(struct raft *raft, enum raft_role next) {
+static void role_set(struct raft *raft, enum raft_role next) {
     assert(legal_moves[raft->role] & 1u << next);
     if (raft->role != next) raft->effects.status_changed = true;
     raft->role = next;
@@ -34,7 +34,7 @@ void raft_reset_timer(struct raft *raft) {
     raft->timeout_ticks = base + (unsigned)rt_random_below(&raft->random, base);
 }
 
-static void leader_ends(struct raft *raft) {
+static void leadership_end(struct raft *raft) {
     raft->transfer_to = 0;
     for (size_t i = 0; i < raft->peers.count; i++) {
         raft_snapshot_stop(raft, &raft->peers.items[i]);
@@ -45,8 +45,8 @@ static void leader_ends(struct raft *raft) {
 void raft_become_follower(struct raft *raft, uint64_t term, uint64_t leader) {
     assert(term >= raft->hard_state.term);
     enum raft_role was = raft->role;
-    become(raft, RAFT_FOLLOWER);
-    if (was == RAFT_LEADER) leader_ends(raft);
+    role_set(raft, RAFT_FOLLOWER);
+    if (was == RAFT_LEADER) leadership_end(raft);
     if (term > raft->hard_state.term) {
         raft->hard_state.term = term;
         raft->hard_state.vote = 0;
@@ -59,13 +59,13 @@ void raft_become_follower(struct raft *raft, uint64_t term, uint64_t leader) {
 }
 
 void raft_become_pre_candidate(struct raft *raft) {
-    become(raft, RAFT_PRE_CANDIDATE);
+    role_set(raft, RAFT_PRE_CANDIDATE);
     raft_set_leader(raft, 0);
     raft_reset_timer(raft);
 }
 
 void raft_become_candidate(struct raft *raft) {
-    become(raft, RAFT_CANDIDATE);
+    role_set(raft, RAFT_CANDIDATE);
     raft_set_leader(raft, 0);
     raft->hard_state.term++;
     raft->hard_state.vote = raft->options.id;
@@ -77,7 +77,7 @@ void raft_become_candidate(struct raft *raft) {
 
 void raft_become_leader(struct raft *raft) {
     assert(raft->hard_state.vote == raft->options.id);
-    become(raft, RAFT_LEADER);
+    role_set(raft, RAFT_LEADER);
     raft_set_leader(raft, raft->options.id);
     raft_peers_reset(raft);
     raft->heartbeat_ticks = 0;

@@ -34,7 +34,7 @@ void raft_send_append(struct raft *raft, struct raft_peer *peer, const struct ra
     }
 }
 
-static void ask_load(struct raft *raft, struct raft_peer *peer) {
+static void load_request(struct raft *raft, struct raft_peer *peer) {
     struct raft_load *load = RAFT_PUSH(&raft->loads);
     uint64_t behind_cache = raft->log.cached_first - 1;
     uint64_t most = peer->next + raft->options.append_entries_max - 1;
@@ -72,7 +72,7 @@ bool raft_send_one(struct raft *raft, struct raft_peer *peer, bool even_empty) {
     bool has_entries = peer->next <= raft->log.last;
     if (!has_entries && !even_empty && peer->commit_sent >= raft->commit) return false;
     if (has_entries && peer->next < raft->log.cached_first) {
-        ask_load(raft, peer);
+        load_request(raft, peer);
         return false;
     }
     send_cached(raft, peer);

@@ -43,11 +43,11 @@ static void refuse(struct decoder *d, uint8_t code, const char *problem) {
     d->packet->problem = problem;
 }
 
-static void malformed(struct decoder *d, const char *problem) {
+static void refuse_malformed(struct decoder *d, const char *problem) {
     refuse(d, PROTO_MQTT_MALFORMED_PACKET, problem);
 }
 
-static void protocol_error(struct decoder *d, const char *problem) {
+static void refuse_protocol_error(struct decoder *d, const char *problem) {
     refuse(d, PROTO_MQTT_PROTOCOL_ERROR, problem);
 }
 
@@ -57,13 +57,14 @@ static bool is_v5(const struct decoder *d) {
 
 static struct rt_bytes read_string(struct decoder *d) {
     struct rt_bytes text = proto_mqtt_read_binary(&d->r);
-    if (!proto_mqtt_string_is_valid(text)) malformed(d, "a string is not UTF-8 or contains U+0000");
+    if (!proto_mqtt_string_is_valid(text))
+        refuse_malformed(d, "a string is not UTF-8 or contains U+0000");
     return text;
 }
 
 static void read_id(struct decoder *d) {
     d->packet->id = rt_read_be16(&d->r);
-    if (!d->packet->id) protocol_error(d, "the packet id is 0");
+    if (!d->packet->id) refuse_protocol_error(d, "the packet id is 0");
 }
 
 static struct rt_bytes read_properties_in(struct decoder *d, unsigned place) {
@@ -85,7 +86,7 @@ static bool has_property(const struct decoder *d, enum proto_mqtt_key key) {
 
 static void check_code(struct decoder *d, uint8_t code) {
     if (!proto_mqtt_code_is_allowed(code, d->packet->type))
-        protocol_error(d, "the packet type has no such reason code");
+        refuse_protocol_error(d, "the packet type has no such reason code");
 }
 
 // The packet may end before the code, and before the properties.
@@ -127,13 +128,13 @@ static void read_connect_flags(struct decoder *d, struct proto_mqtt_connect *con
         connect->will.qos = flags >> CONNECT_WILL_QOS_SHIFT & QOS_MASK;
         connect->will.retain = flags & CONNECT_WILL_RETAIN;
     }
-    if (connect->will.qos > PROTO_MQTT_QOS_MAX) malformed(d, "the will has QoS 3");
+    if (connect->will.qos > PROTO_MQTT_QOS_MAX) refuse_malformed(d, "the will has QoS 3");
     if (d->packet->version == PROTO_MQTT_V31) return;  // It ignores the bits that are not used.
-    if (flags & CONNECT_RESERVED) malformed(d, "the reserved flag of CONNECT is set");
+    if (flags & CONNECT_RESERVED) refuse_malformed(d, "the reserved flag of CONNECT is set");
     if (!connect->has_will && flags & (QOS_MASK << CONNECT_WILL_QOS_SHIFT | CONNECT_WILL_RETAIN))
-        malformed(d, "flags of a will are set without a will");
+        refuse_malformed(d, "flags of a will are set without a will");
     if (!is_v5(d) && connect->has_password && !connect->has_user)
-        malformed(d, "a password needs a user name");
+        refuse_malformed(d, "a password needs a user name");
 }
 
 static void read_will(struct decoder *d, struct proto_mqtt_connect *connect) {
@@ -169,7 +170,7 @@ static void read_connack(struct decoder *d) {
     struct proto_mqtt_packet *packet = d->packet;
     unsigned flags = rt_read_u8(&d->r);
     if (packet->version == PROTO_MQTT_V31) flags = 0;
-    if (flags > 1) malformed(d, "reserved flags of CONNACK are set");
+    if (flags > 1) refuse_malformed(d, "reserved flags of CONNACK are set");
     packet->session_present = flags;
     packet->code = rt_read_u8(&d->r);
     // A server without MQTT 5 refuses a CONNECT of version 5 with a CONNACK in the older layout.
@@ -177,28 +178,29 @@ static void read_connack(struct decoder *d) {
         check_code(d, packet->code);
         read_properties(d);
     } else if (!proto_mqtt_code_from_v3(packet->code, &packet->code)) {
-        malformed(d, "the return code is unknown");
+        refuse_malformed(d, "the return code is unknown");
     }
-    if (packet->code && packet->session_present) protocol_error(d, "a refusal has a session");
+    if (packet->code && packet->session_present)
+        refuse_protocol_error(d, "a refusal has a session");
 }
 
 static void read_disconnect(struct decoder *d) {
     read_optional_reason(d);
     if (d->sender == CLIENT) return;
-    if (!is_v5(d)) protocol_error(d, "only clients send DISCONNECT before MQTT 5");
+    if (!is_v5(d)) refuse_protocol_error(d, "only clients send DISCONNECT before MQTT 5");
     if (has_property(d, PROTO_MQTT_SESSION_EXPIRY) ||
         d->packet->code == PROTO_MQTT_DISCONNECT_WITH_WILL)
-        protocol_error(d, "only clients send such a DISCONNECT");
+        refuse_protocol_error(d, "only clients send such a DISCONNECT");
 }
 
 static void read_auth(struct decoder *d) {
-    if (!is_v5(d)) malformed(d, "AUTH needs MQTT 5");
+    if (!is_v5(d)) refuse_malformed(d, "AUTH needs MQTT 5");
     read_optional_reason(d);
     uint8_t code = d->packet->code;
     if (code == (d->sender == CLIENT ? PROTO_MQTT_SUCCESS : PROTO_MQTT_REAUTHENTICATE))
-        protocol_error(d, "only the other side sends this reason code");
+        refuse_protocol_error(d, "only the other side sends this reason code");
     if ((code || d->packet->properties.size) && !has_property(d, PROTO_MQTT_AUTH_METHOD))
-        protocol_error(d, "AUTH names no method");
+        refuse_protocol_error(d, "AUTH names no method");
 }
 
 // PUBLISHING
@@ -208,17 +210,17 @@ static void read_publish(struct decoder *d) {
     publish->qos = d->flags >> FLAG_QOS_SHIFT & QOS_MASK;
     publish->retain = d->flags & FLAG_RETAIN;
     d->packet->dup = d->flags & FLAG_DUP;
-    if (publish->qos > PROTO_MQTT_QOS_MAX) malformed(d, "the message has QoS 3");
-    if (d->packet->dup && !publish->qos) malformed(d, "DUP is set with QoS 0");
+    if (publish->qos > PROTO_MQTT_QOS_MAX) refuse_malformed(d, "the message has QoS 3");
+    if (d->packet->dup && !publish->qos) refuse_malformed(d, "DUP is set with QoS 0");
     publish->topic = read_string(d);
     if (publish->qos) read_id(d);
     read_properties(d);
     if (proto_mqtt_has_wildcard(publish->topic))
         refuse(d, PROTO_MQTT_TOPIC_NAME_INVALID, "the topic name has a wildcard");
     if (!publish->topic.size && !has_property(d, PROTO_MQTT_TOPIC_ALIAS))
-        protocol_error(d, "the topic name is empty");
+        refuse_protocol_error(d, "the topic name is empty");
     if (d->sender == CLIENT && has_property(d, PROTO_MQTT_SUBSCRIPTION_IDENTIFIER))
-        protocol_error(d, "only servers publish with a subscription identifier");
+        refuse_protocol_error(d, "only servers publish with a subscription identifier");
     publish->payload = rt_read_rest(&d->r);
 }
 
@@ -232,21 +234,22 @@ static void read_ack(struct decoder *d) {
 static void read_options(struct decoder *d, bool is_shared) {
     unsigned options = rt_read_u8(&d->r);
     unsigned known = is_v5(d) ? (unsigned)OPTIONS_OF_V5 : (unsigned)PROTO_MQTT_OPTION_QOS;
-    if (options & ~known) malformed(d, "reserved options of a subscription are set");
+    if (options & ~known) refuse_malformed(d, "reserved options of a subscription are set");
     if ((options & PROTO_MQTT_OPTION_QOS) > PROTO_MQTT_QOS_MAX)
-        protocol_error(d, "a subscription has QoS 3");
-    if ((options & RETAIN_HANDLING) == RETAIN_HANDLING) protocol_error(d, "Retain Handling is 3");
+        refuse_protocol_error(d, "a subscription has QoS 3");
+    if ((options & RETAIN_HANDLING) == RETAIN_HANDLING)
+        refuse_protocol_error(d, "Retain Handling is 3");
     if (is_shared && options & PROTO_MQTT_OPTION_NO_LOCAL)
-        protocol_error(d, "a shared subscription has No Local");
+        refuse_protocol_error(d, "a shared subscription has No Local");
 }
 
 static void read_filter(struct decoder *d) {
     struct rt_bytes text = read_string(d), group, filter;
     if (!proto_mqtt_filter_split(text, &group, &filter)) {
         if (proto_mqtt_filter_is_valid(text))
-            protocol_error(d, "a shared subscription must be $share/GROUP/FILTER");
+            refuse_protocol_error(d, "a shared subscription must be $share/GROUP/FILTER");
         else
-            malformed(d, "a filter is empty or has a misplaced wildcard");
+            refuse_malformed(d, "a filter is empty or has a misplaced wildcard");
     }
     if (d->packet->type == PROTO_MQTT_SUBSCRIBE) read_options(d, group.size > 0);
 }
@@ -255,7 +258,7 @@ static void read_result(struct decoder *d) {
     uint8_t code = rt_read_u8(&d->r);
     check_code(d, code);
     if (!is_v5(d) && code > PROTO_MQTT_UNSPECIFIED_ERROR)
-        protocol_error(d, "the return code is unknown");
+        refuse_protocol_error(d, "the return code is unknown");
 }
 
 static void read_list(struct decoder *d) {
@@ -270,7 +273,7 @@ static void read_list(struct decoder *d) {
         else
             read_result(d);
     }
-    if (!packet->count) protocol_error(d, "the packet concerns no filter");
+    if (!packet->count) refuse_protocol_error(d, "the packet concerns no filter");
 }
 
 bool proto_mqtt_next_filter(struct rt_reader *r, struct rt_bytes *filter) {
@@ -326,15 +329,16 @@ static void read_header(struct decoder *d) {
     packet->type = first >> TYPE_SHIFT;
     d->flags = first & FLAGS_MASK;
     bool is_shortest = read_remaining_length(d);
-    if (!packet->type) malformed(d, "the packet type is 0");
+    if (!packet->type) refuse_malformed(d, "the packet type is 0");
     if (!(types[packet->type].senders & d->sender))
-        protocol_error(d, "only the other side sends this packet type");
+        refuse_protocol_error(d, "only the other side sends this packet type");
     if ((packet->type == PROTO_MQTT_CONNECT) != (packet->version == PROTO_MQTT_NO_VERSION))
-        protocol_error(d, "CONNECT must be the first packet, and only the first");
+        refuse_protocol_error(d, "CONNECT must be the first packet, and only the first");
     if (packet->type == PROTO_MQTT_CONNECT) read_version(d);
-    if (is_v5(d) && !is_shortest) malformed(d, "the remaining length is not in its shortest form");
+    if (is_v5(d) && !is_shortest)
+        refuse_malformed(d, "the remaining length is not in its shortest form");
     if (packet->type == PROTO_MQTT_PUBLISH || packet->version == PROTO_MQTT_V31) return;
-    if (d->flags != fixed_flags(packet->type)) malformed(d, "the reserved flags are wrong");
+    if (d->flags != fixed_flags(packet->type)) refuse_malformed(d, "the reserved flags are wrong");
 }
 
 static uint8_t decode(struct rt_bytes bytes, enum proto_mqtt_version version, enum sender sender,

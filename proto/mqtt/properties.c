@@ -84,8 +84,8 @@ bool proto_mqtt_next_property(struct rt_reader *r, struct proto_mqtt_property *p
     return !rt_reader_failed(r);
 }
 
-static bool find(struct rt_bytes properties, enum proto_mqtt_key key,
-                 struct proto_mqtt_property *property) {
+static bool property_find(struct rt_bytes properties, enum proto_mqtt_key key,
+                          struct proto_mqtt_property *property) {
     struct rt_reader r = rt_reader_over(properties);
     while (proto_mqtt_next_property(&r, property))
         if (property->key == key) return true;
@@ -94,18 +94,18 @@ static bool find(struct rt_bytes properties, enum proto_mqtt_key key,
 
 bool proto_mqtt_has_property(struct rt_bytes properties, enum proto_mqtt_key key) {
     struct proto_mqtt_property property;
-    return find(properties, key, &property);
+    return property_find(properties, key, &property);
 }
 
 uint32_t proto_mqtt_property_number(struct rt_bytes properties, enum proto_mqtt_key key,
                                     uint32_t if_absent) {
     struct proto_mqtt_property property;
-    return find(properties, key, &property) ? property.number : if_absent;
+    return property_find(properties, key, &property) ? property.number : if_absent;
 }
 
 struct rt_bytes proto_mqtt_property_bytes(struct rt_bytes properties, enum proto_mqtt_key key) {
     struct proto_mqtt_property property;
-    return find(properties, key, &property) ? property.value : RT_BYTES(NULL, 0);
+    return property_find(properties, key, &property) ? property.value : RT_BYTES(NULL, 0);
 }
 
 // The next adjacent properties that are forwarded; empty if there are no more.

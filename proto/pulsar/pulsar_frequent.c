@@ -54,7 +54,7 @@ size_t proto_pulsar_frequent_encode(const struct proto_pulsar_command *command,
 // DECODING
 
 // Stores a field of SEND. Returns false for a field that the tables have to decode.
-static bool send_take(struct proto_pulsar_send *send, unsigned tag, uint64_t value) {
+static bool send_field_set(struct proto_pulsar_send *send, unsigned tag, uint64_t value) {
     switch (tag) {
     case 1 << 3 | VARINT: send->producer_id = value; return true;
     case 2 << 3 | VARINT: send->sequence_id = value; return true;
@@ -80,7 +80,7 @@ bool proto_pulsar_frequent_decode(struct rt_bytes body, struct proto_pulsar_comm
     command->send = (struct proto_pulsar_send){.num_messages = 1};
     while (rt_reader_left(&r)) {
         unsigned tag = rt_read_u8(&r);
-        if (!send_take(&command->send, tag, rt_read_varint(&r))) return false;
+        if (!send_field_set(&command->send, tag, rt_read_varint(&r))) return false;
         seen |= 1u << (tag >> 3);
     }
     return !rt_reader_failed(&r) && (seen & REQUIRED) == REQUIRED;

@@ -14,20 +14,20 @@ struct words {
     struct rt_arena *arena;  // for the options
 };
 
-static bool has(const struct words *words, const char *start) {
+static bool has_prefix(const struct words *words, const char *start) {
     return rt_bytes_starts_with(words->left, rt_bytes_of(start));
 }
 
 static void skip_until(struct words *words, const char *end) {
-    while (words->left.size && !has(words, end)) words->left = rt_bytes_skip(words->left, 1);
+    while (words->left.size && !has_prefix(words, end)) words->left = rt_bytes_skip(words->left, 1);
     words->left = rt_bytes_skip(words->left, strlen(end));
 }
 
 static void skip_blanks_and_comments(struct words *words) {
     while (words->left.size) {
-        if (has(words, "//") || has(words, "#"))
+        if (has_prefix(words, "//") || has_prefix(words, "#"))
             skip_until(words, "\n");
-        else if (has(words, "/*"))
+        else if (has_prefix(words, "/*"))
             skip_until(words, "*/");
         else if (memchr(" \t\r\n", words->left.data[0], 4))
             words->left = rt_bytes_skip(words->left, 1);
@@ -39,7 +39,7 @@ static void skip_blanks_and_comments(struct words *words) {
 static const char *next_word(struct words *words) {
     size_t size = 0;
     skip_blanks_and_comments(words);
-    bool is_quoted = has(words, "\"");
+    bool is_quoted = has_prefix(words, "\"");
     if (is_quoted) words->left = rt_bytes_skip(words->left, 1);
     while (words->left.size) {
         char c = (char)words->left.data[0];

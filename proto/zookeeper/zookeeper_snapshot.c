@@ -8,8 +8,8 @@ enum { MAGIC = 0x5a4b534e, VERSION = 2 };  // "ZKSN"
 #define SLASH RT_BYTES_LITERAL("/")
 
 // Advances the position past an item that consists of these bytes.
-static void advance(struct proto_zk_snapshot *snapshot, const struct proto_zk_item *item,
-                    struct rt_bytes bytes) {
+static void snapshot_advance(struct proto_zk_snapshot *snapshot, const struct proto_zk_item *item,
+                             struct rt_bytes bytes) {
     snapshot->adler = proto_zk_adler(snapshot->adler, bytes);
     switch (item->kind) {
     case PROTO_ZK_ITEM_HEADER:
@@ -103,7 +103,7 @@ rt_err proto_zk_snapshot_decode(struct proto_zk_snapshot *snapshot, struct rt_by
     }
     if (rt_reader_failed(&r)) return RT_EAGAIN;
     if (!is_valid) return RT_ECORRUPT;
-    advance(snapshot, item, bytes_before(*input, &r));
+    snapshot_advance(snapshot, item, bytes_before(*input, &r));
     *input = rt_read_rest(&r);
     return RT_OK;
 }
@@ -163,7 +163,7 @@ void proto_zk_snapshot_encode(struct proto_zk_snapshot *snapshot, const struct p
         write_long(&w, proto_zk_adler(snapshot->adler, rt_bytes_skip(rt_buf_bytes(output), start)));
         write_bytes(&w, SLASH);
     }
-    advance(snapshot, item, rt_bytes_skip(rt_buf_bytes(output), start));
+    snapshot_advance(snapshot, item, rt_bytes_skip(rt_buf_bytes(output), start));
 }
 
 // COMPRESSED FILES

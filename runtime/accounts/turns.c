@@ -26,11 +26,12 @@ static_assert(RT_RESOURCE_COUNT == sizeof(((struct rt_accounts *)0)->uses) /
                                        sizeof(((struct rt_accounts *)0)->uses[0]),
               "the machine has a record for each resource");
 
-static struct rt_account_loop *place_of(struct rt_account *account, const struct rt_loop *loop) {
+static struct rt_account_loop *account_loop_of(struct rt_account *account,
+                                               const struct rt_loop *loop) {
     return &account->loops[rt_loop_index(loop)];
 }
 
-static void count(atomic_uint_fast64_t *counter, uint64_t more) {
+static void counter_add(atomic_uint_fast64_t *counter, uint64_t more) {
     uint64_t value = atomic_load_explicit(counter, memory_order_relaxed);
     atomic_store_explicit(counter, value + more, memory_order_relaxed);
 }
@@ -52,7 +53,7 @@ static bool is_negligible(struct rt_account_loop *place, uint64_t now_ns) {
 bool rt_account_contends(struct rt_account *account, struct rt_loop *loop,
                          enum rt_resource resource) {
     if (!account) return false;
-    struct rt_account_loop *place = place_of(account, loop);
+    struct rt_account_loop *place = account_loop_of(account, loop);
     uint64_t now_ns = rt_loop_now(loop);
     if (now_ns < place->uses[resource].next_check_ns) return place->uses[resource].is_contended;
     struct rt_accounts *accounts = &account->machine->accounts;
@@ -74,7 +75,7 @@ static bool is_contended(struct rt_account_loop *place) {
     return rt_account_contends(place->account, place->timer.loop, RT_RESOURCE_LOOPS);
 }
 
-static bool has_time(struct rt_account_loop *place, uint64_t running_ns) {
+static bool has_time_slice(struct rt_account_loop *place, uint64_t running_ns) {
     uint64_t now_ns = rt_loop_now(place->timer.loop);
     if (place->turn_ns != now_ns) place->spent_ns = 0;
     place->turn_ns = now_ns;
@@ -91,7 +92,7 @@ static void work_end(struct rt_account_loop *place) {
     if (--place->depth) return;
     uint64_t took_ns = rt_loop_clock(place->timer.loop) - place->began_ns;
     place->spent_ns += took_ns;
-    count(&place->busy_ns, took_ns);
+    counter_add(&place->busy_ns, took_ns);
     if (took_ns < long_work_ns || !is_contended(place)) return;
     if (place->paid_ns < place->began_ns) place->paid_ns = place->began_ns;
     place->paid_ns += 2 * took_ns;
@@ -99,21 +100,22 @@ static void work_end(struct rt_account_loop *place) {
 
 bool rt_account_work_begin(struct rt_account *account, struct rt_loop *loop) {
     if (!account) return true;
-    struct rt_account_loop *place = place_of(account, loop);
-    if (!place->depth && (!rt_list_is_empty(&place->queues[RT_WAITS_TURN]) || !has_time(place, 0)))
+    struct rt_account_loop *place = account_loop_of(account, loop);
+    if (!place->depth &&
+        (!rt_list_is_empty(&place->queues[RT_WAITS_TURN]) || !has_time_slice(place, 0)))
         return false;
     work_begin(place);
     return true;
 }
 
 void rt_account_work_end(struct rt_account *account, struct rt_loop *loop) {
-    if (account) work_end(place_of(account, loop));
+    if (account) work_end(account_loop_of(account, loop));
 }
 
 bool rt_account_should_yield(struct rt_account *account, struct rt_loop *loop) {
     if (!account) return false;
-    struct rt_account_loop *place = place_of(account, loop);
-    return !has_time(place, place->depth ? rt_loop_clock(loop) - place->began_ns : 0) ||
+    struct rt_account_loop *place = account_loop_of(account, loop);
+    return !has_time_slice(place, place->depth ? rt_loop_clock(loop) - place->began_ns : 0) ||
            rt_machine_chance(account->machine, "account.yield", YIELDS_PER_MILLION);
 }
 
@@ -137,7 +139,7 @@ static void timer_update(struct rt_account_loop *place) {
 void rt_account_wait_cancel(struct rt_account_wait *wait) {
     struct rt_account_loop *place = wait->place;
     if (!wait->queue) return;
-    count(&place->waiting[wait->queue - place->queues], (uint64_t)-1);
+    counter_add(&place->waiting[wait->queue - place->queues], (uint64_t)-1);
     rt_list_remove(&wait->link);
     wait->queue = NULL;
     timer_update(place);
@@ -150,7 +152,7 @@ static void queue_run(struct rt_account_loop *place, enum rt_wait_reason reason)
     struct rt_list *queue = &place->queues[reason];
     const struct rt_budget *budget = account->name[0] ? &account->flight : account->flight.whole;
     for (uint64_t left = atomic_load(&place->waiting[reason]); left; left--) {
-        if (rt_list_is_empty(queue) || !has_time(place, 0)) return;
+        if (rt_list_is_empty(queue) || !has_time_slice(place, 0)) return;
         if (reason == RT_WAITS_MEMORY && rt_budget_is_tight(budget)) return;
         struct rt_account_wait *wait = rt_container_of(queue->next, struct rt_account_wait, link);
         rt_account_wait_cancel(wait);
@@ -184,43 +186,43 @@ static void queues_fire(struct rt_timer *timer) {
 }
 
 // Waits of the process itself are kept by the account without a name.
-static void await(struct rt_account *account, struct rt_loop *loop, struct rt_account_wait *wait,
-                  enum rt_wait_reason reason) {
-    if (account && wait->queue == &place_of(account, loop)->queues[reason]) return;
+static void wait_enqueue(struct rt_account *account, struct rt_loop *loop,
+                         struct rt_account_wait *wait, enum rt_wait_reason reason) {
+    if (account && wait->queue == &account_loop_of(account, loop)->queues[reason]) return;
     account = account ? rt_account_hold(account)
                       : rt_account_get(rt_loop_machine(loop), (struct rt_bytes){0});
     rt_account_wait_cancel(wait);
-    struct rt_account_loop *place = wait->place = place_of(account, loop);
+    struct rt_account_loop *place = wait->place = account_loop_of(account, loop);
     wait->queue = &place->queues[reason];
     uint64_t report_ns = rt_loop_now(loop) + report_after_ns;
     if (reason == RT_WAITS_MEMORY && rt_list_is_empty(wait->queue) && place->report_ns < report_ns)
         place->report_ns = report_ns;
     rt_list_push_back(wait->queue, &wait->link);
-    count(&place->waiting[reason], 1);
+    counter_add(&place->waiting[reason], 1);
     timer_update(place);
 }
 
 void rt_account_await_turn(struct rt_account *account, struct rt_loop *loop,
                            struct rt_account_wait *wait, void (*run)(struct rt_account_wait *)) {
     wait->run = run;
-    await(account, loop, wait, RT_WAITS_TURN);
+    wait_enqueue(account, loop, wait, RT_WAITS_TURN);
 }
 
 void rt_account_await_memory(struct rt_account *account, struct rt_loop *loop,
                              struct rt_account_wait *wait, void (*run)(struct rt_account_wait *)) {
     wait->run = run;
-    await(account, loop, wait, RT_WAITS_MEMORY);
+    wait_enqueue(account, loop, wait, RT_WAITS_MEMORY);
 }
 
 bool rt_account_has_waiting(struct rt_account *account, const struct rt_loop *loop,
                             enum rt_wait_reason reason) {
-    return account && atomic_load(&place_of(account, loop)->waiting[reason]);
+    return account && atomic_load(&account_loop_of(account, loop)->waiting[reason]);
 }
 
 void rt_account_count_waiting(struct rt_account *account, const struct rt_loop *loop,
                               enum rt_wait_reason reason, int more) {
     assert(reason == RT_WAITS_STORAGE);
-    if (account) count(&place_of(account, loop)->waiting[reason], (uint64_t)more);
+    if (account) counter_add(&account_loop_of(account, loop)->waiting[reason], (uint64_t)more);
 }
 
 void rt_account_loop_init(struct rt_account_loop *place, struct rt_account *account,

@@ -48,7 +48,7 @@ void rt_expander_free(struct rt_expander *expander) {
 
 // Returns how many bytes a codec may write at the end of `plain`. It is 0 at the limit, where the
 // codec can still read the end of its frame.
-static size_t room_make(struct rt_buf *plain, size_t wanted, size_t size_max) {
+static size_t capacity_reserve(struct rt_buf *plain, size_t wanted, size_t size_max) {
     size_t left = size_max - plain->size;
     rt_buf_reserve(plain, wanted < left ? wanted : left);
     size_t room = plain->capacity - plain->size;
@@ -64,7 +64,7 @@ static rt_err deflated_expand(struct rt_expander *self, int window, struct rt_by
     stream->next_in = (Bytef *)(uintptr_t)packed.data;
     stream->avail_in = (uInt)packed.size;
     while (result == Z_OK) {
-        size_t room = room_make(plain, ROOM_MIN, size_max);
+        size_t room = capacity_reserve(plain, ROOM_MIN, size_max);
         stream->next_out = plain->data + plain->size;
         stream->avail_out = (uInt)room;
         result = inflate(stream, Z_NO_FLUSH);
@@ -101,7 +101,7 @@ static rt_err snappy_expand(struct rt_bytes packed, size_t size_max, struct rt_b
 static rt_err lz4_frame_read(LZ4F_dctx *state, struct rt_bytes packed, size_t size_max,
                              struct rt_buf *plain) {
     for (;;) {
-        size_t written = room_make(plain, ROOM_MIN, size_max), taken = packed.size;
+        size_t written = capacity_reserve(plain, ROOM_MIN, size_max), taken = packed.size;
         size_t missing =
             LZ4F_decompress(state, plain->data + plain->size, &written, packed.data, &taken, NULL);
         if (LZ4F_isError(missing)) return RT_ECORRUPT;
@@ -136,7 +136,7 @@ static rt_err zstd_expand(struct rt_expander *self, struct rt_bytes packed, size
     if (!self->zstd) rt_panic("zstd cannot be initialised");
     size_t room = packed.size, size = 0;
     do {
-        room = room_make(plain, room * USUAL_RATIO, size_max);
+        room = capacity_reserve(plain, room * USUAL_RATIO, size_max);
         size = ZSTD_decompressDCtx(self->zstd, plain->data, room, packed.data, packed.size);
     } while (ZSTD_getErrorCode(size) == ZSTD_error_dstSize_tooSmall && room < size_max);
     if (ZSTD_getErrorCode(size) == ZSTD_error_dstSize_tooSmall) return RT_ETOOBIG;

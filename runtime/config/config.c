@@ -3,7 +3,7 @@
 #include "runtime/config/config_internal.h"
 #include "runtime/mem.h"
 
-static void store(const struct rt_option *option, void *config, const char *text) {
+static void text_store(const struct rt_option *option, void *config, const char *text) {
     union rt_option_value value = {0};
     struct rt_why why = {{0}};
     rt_err err = rt_option_parse(option, text, &value, &why);
@@ -19,7 +19,7 @@ void rt_config_defaults(const struct rt_option_table *table, void *config) {
     for (size_t i = 0; i < table->count; i++) {
         const struct rt_option *option = &table->options[i];
         if (option->type == RT_OPTION_TEXT) *text_field(option, config) = NULL;
-        store(option, config, rt_option_follows(option, "") ? "" : option->fallback);
+        text_store(option, config, rt_option_follows(option, "") ? "" : option->fallback);
     }
 }
 
@@ -60,12 +60,12 @@ rt_err rt_config_load(const struct rt_option_table *table, void *config,
     if (source->file) rt_config_load_file(&loading);
     if (source->environment) rt_config_load_environment(&loading);
     rt_config_load_flags(&loading, rest, rest_count);
-    rt_config_judge(&loading);
+    rt_config_check_given(&loading);
     bool good = report->errors == errors_before;
     for (size_t i = 0; good && i < loading.given_count; i++) {
         const struct rt_config_given *given = &loading.given[i];
         if (given->option == CONFIG_NONE) continue;
-        store(&table->options[given->option], config, given->text);
+        text_store(&table->options[given->option], config, given->text);
     }
     for (size_t i = 0; good && i < table->count; i++) leader_follow(&loading, i, config);
     rt_config_loading_fini(&loading);

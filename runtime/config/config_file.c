@@ -16,7 +16,7 @@ rt_err rt_config_read_file(const char *path, struct rt_buf *text, struct rt_why 
 bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *key,
                                 const char *value, const char *where) {
     struct rt_why why = {{0}};
-    if (!value[0] || (!rt_config_has_room(loading->report) && loading->report->errors))
+    if (!value[0] || (!rt_config_has_capacity(loading->report) && loading->report->errors))
         return false;
     if (!rt_config_is_near_miss(loading->table, key, &why)) return false;
     rt_config_say(loading->report, CONFIG_ERROR, where, "%.80s: %s", key, why.text);
@@ -24,8 +24,8 @@ bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *k
 }
 
 // An unknown key with an empty value has no effect and gets no warning.
-static void unknown_key(struct rt_config_loading *loading, const char *key, const char *value,
-                        const char *where) {
+static void unknown_key_report(struct rt_config_loading *loading, const char *key,
+                               const char *value, const char *where) {
     const struct rt_option_table *table = loading->table;
     if (!value[0]) {
         rt_log_debug("config", "key without effect here at=%s key=%s", where, key);
@@ -33,15 +33,15 @@ static void unknown_key(struct rt_config_loading *loading, const char *key, cons
     }
     if (rt_config_refuse_near_miss(loading, key, value, where)) return;
     struct rt_why suggestion = {{0}};
-    if (rt_config_has_room(loading->report)) {
+    if (rt_config_has_capacity(loading->report)) {
         rt_config_suggest(table, key, false, &suggestion);
     }
     rt_config_say(loading->report, CONFIG_WARNING, where, "unknown key %.80s%s", key,
                   suggestion.text);
 }
 
-static bool extra_key(struct rt_config_loading *loading, const char *key, const char *value,
-                      const char *where) {
+static bool extra_key_offer(struct rt_config_loading *loading, const char *key, const char *value,
+                            const char *where) {
     struct rt_config_extra *extra = loading->source->extra;
     struct rt_why why = {{0}};
     if (!extra || !extra->take(extra, key, value, &why)) return false;
@@ -49,10 +49,11 @@ static bool extra_key(struct rt_config_loading *loading, const char *key, const 
     return true;
 }
 
-void rt_config_take_key(struct rt_config_loading *loading, const char *key, const char *value,
-                        const char *where) {
+void rt_config_apply_key(struct rt_config_loading *loading, const char *key, const char *value,
+                         const char *where) {
     if (rt_config_give(loading, key, value, where, CONFIG_RANK_FILE)) return;
-    if (!extra_key(loading, key, value, where)) unknown_key(loading, key, value, where);
+    if (!extra_key_offer(loading, key, value, where))
+        unknown_key_report(loading, key, value, where);
 }
 
 // When several tables are loaded from one file, only the table that has the key warns about its
@@ -111,7 +112,7 @@ static void load_text(struct rt_config_loading *loading, const char *path, struc
         const char *given = (const char *)p.value.data;
         char *value =
             p.has_quote ? rt_config_unquote(loading, key, given, where) : rt_strdup(given);
-        rt_config_take_key(loading, key, value, where);
+        rt_config_apply_key(loading, key, value, where);
         rt_free(value);
     }
     rt_properties_fini(&p);

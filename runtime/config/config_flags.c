@@ -13,7 +13,7 @@ enum { WHERE_SIZE = 160 };
 static const char env_prefix[] = "GEMINGA_", image_prefix[] = "PULSAR_PREFIX_";
 
 // Whether env_name is the upper-case form of a key: NUM_BOOKIES is numBookies.
-static bool is_shouted(const char *env_name, const char *name) {
+static bool is_upper_case_of(const char *env_name, const char *name) {
     char kebab[CONFIG_NAME_SIZE];
     if (!name) return false;
     rt_config_kebab(name, kebab);
@@ -30,8 +30,8 @@ static bool is_shouted(const char *env_name, const char *name) {
 static const char *env_spelling(const struct rt_option_table *table, const char *env_name) {
     for (size_t i = 0; i < table->count; i++) {
         const struct rt_option *option = &table->options[i];
-        if (is_shouted(env_name, option->name)) return option->name;
-        if (is_shouted(env_name, option->also)) return option->also;
+        if (is_upper_case_of(env_name, option->name)) return option->name;
+        if (is_upper_case_of(env_name, option->also)) return option->also;
     }
     return env_name;
 }
@@ -89,7 +89,7 @@ static bool is_of_kubernetes(const char *const *environment, const char *variabl
 
 // Other programs share the environment, so an unknown variable is reported only if it looks like a
 // misspelled option.
-static void unknown_variable(struct rt_config_loading *loading, const char *name) {
+static void unknown_variable_report(struct rt_config_loading *loading, const char *name) {
     struct rt_why suggestion = {{0}};
     rt_config_suggest(loading->table, name, false, &suggestion);
     if (suggestion.text[0] == '\0') return;
@@ -99,7 +99,8 @@ static void unknown_variable(struct rt_config_loading *loading, const char *name
 
 // Reports that a Service's variable has no effect, since an operator may have set, say,
 // GEMINGA_BROKER_SERVICE_PORT to the same port that the Service has.
-static void service_note(struct rt_config_loading *loading, const char *name, const char *value) {
+static void service_variable_warn(struct rt_config_loading *loading, const char *name,
+                                  const char *value) {
     const char *known = env_spelling(loading->table, name);
     if (known == name || is_service_url(value)) return;
     rt_config_say(loading->report, CONFIG_NOTE, "environment",
@@ -123,7 +124,7 @@ static bool variable_name(const char *variable, const char *prefix, char name[CO
 
 // Without a prefix, only names with a capital letter, _ or . are read: `brokerServicePort` is meant
 // for us, but `config` or `port` may belong to another program.
-static bool is_telling(const char *name) {
+static bool is_distinctive(const char *name) {
     return name[strcspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_.")] != '\0';
 }
 
@@ -140,22 +141,23 @@ static void load_variable(struct rt_config_loading *loading, const char *variabl
     char name[CONFIG_NAME_SIZE], where[WHERE_SIZE];
     if (!prefixes[kind] || !variable_name(variable, prefixes[kind], name)) return;
     if (is_of_kubernetes(loading->source->environment, variable)) {
-        if (kind == VARIABLES_OWN) service_note(loading, name, strchr(variable, '=') + 1);
+        if (kind == VARIABLES_OWN) service_variable_warn(loading, name, strchr(variable, '=') + 1);
         return;
     }
     snprintf(where, sizeof(where), "environment");
     char *value = rt_config_unquote(loading, name, strchr(variable, '=') + 1, where);
     if (kind == VARIABLES_OF_IMAGES || kind == VARIABLES_OF_OTHERS) {
-        rt_config_take_key(loading, name, value, where);
+        rt_config_apply_key(loading, name, value, where);
     } else if (kind == VARIABLES_BARE) {
-        if (is_telling(name) && !rt_config_give(loading, name, value, where, CONFIG_RANK_FILE) &&
+        if (is_distinctive(name) &&
+            !rt_config_give(loading, name, value, where, CONFIG_RANK_FILE) &&
             is_written_as_key(name))
             rt_config_refuse_near_miss(loading, name, value, where);
     } else {
         const char *known = env_spelling(table, name);
         if (!rt_config_give(loading, known, value, where, CONFIG_RANK_ENVIRONMENT) &&
             !rt_config_refuse_near_miss(loading, name, value, where))
-            unknown_variable(loading, name);
+            unknown_variable_report(loading, name);
     }
     rt_free(value);
 }
@@ -229,7 +231,7 @@ static const char *flag_find(const struct rt_option_table *table, const char *fl
 
 // The value that follows a flag without `=`, or NULL. A bool flag takes the next argument only if
 // it is "true" or "false".
-static const char *value_behind(bool is_bool, const char *next) {
+static const char *following_value(bool is_bool, const char *next) {
     if (is_bool) {
         bool is_value = next && (strcmp(next, "true") == 0 || strcmp(next, "false") == 0);
         return is_value ? next : NULL;
@@ -237,14 +239,15 @@ static const char *value_behind(bool is_bool, const char *next) {
     return next && strncmp(next, "--", 2) != 0 ? next : NULL;
 }
 
-static void unknown_flag(struct rt_config_loading *loading, const char *flag, const char *where) {
+static void unknown_flag_report(struct rt_config_loading *loading, const char *flag,
+                                const char *where) {
     struct rt_why suggestion = {{0}};
     rt_config_suggest(loading->table, flag, true, &suggestion);
     rt_config_say(loading->report, CONFIG_ERROR, where, "unknown flag%s",
                   suggestion.text[0] ? suggestion.text : "; --help lists the flags");
 }
 
-static void unknown_short_flag(struct rt_config_loading *loading, const char *argument) {
+static void unknown_short_flag_report(struct rt_config_loading *loading, const char *argument) {
     struct rt_why suggestion = {{0}};
     rt_config_suggest(loading->table, argument + 1, true, &suggestion);
     rt_config_say(loading->report, CONFIG_ERROR, "arguments", "unknown flag %.80s%s", argument,
@@ -269,7 +272,7 @@ int rt_config_flag_width(const struct rt_option_table *table, const char *argume
     char flag[CONFIG_NAME_SIZE];
     const struct rt_option *option = NULL;
     if (flag_split(argument, flag) || !flag_find(table, flag, &option)) return 1;
-    return value_behind(option && option->type == RT_OPTION_BOOL, next) ? 2 : 1;
+    return following_value(option && option->type == RT_OPTION_BOOL, next) ? 2 : 1;
 }
 
 // Returns how many arguments were consumed.
@@ -281,12 +284,12 @@ static int load_flag(struct rt_config_loading *loading, const char *argument, co
     const struct rt_option *option = NULL;
     const char *name = flag_find(loading->table, flag, &option);
     if (!name) {
-        unknown_flag(loading, flag, where);
+        unknown_flag_report(loading, flag, where);
         // The next word is probably its value, and would only cause a second error.
         return !given && next && next[0] != '-' ? 2 : 1;
     }
     bool is_bool = option && option->type == RT_OPTION_BOOL;
-    const char *value = given ? given : value_behind(is_bool, next);
+    const char *value = given ? given : following_value(is_bool, next);
     int taken = !given && value ? 2 : 1;
     if (!value && is_bool) value = "true";
     if (value) {
@@ -322,7 +325,7 @@ void rt_config_load_flags(struct rt_config_loading *loading, const char **rest,
         } else if (is_flag) {
             i += load_flag(loading, argument, next);
         } else if (is_short) {
-            unknown_short_flag(loading, argument);
+            unknown_short_flag_report(loading, argument);
             i++;
         } else {
             load_rest(loading, argument, rest, rest_count);

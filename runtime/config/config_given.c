@@ -88,8 +88,8 @@ static void warn_of_two(struct rt_config_loading *loading, const struct rt_confi
 }
 
 // Returns true if the earlier value remains in effect.
-static bool loses(struct rt_config_loading *loading, const struct rt_config_given *old,
-                  const char *name, const char *text, enum rt_config_rank rank) {
+static bool new_value_loses(struct rt_config_loading *loading, const struct rt_config_given *old,
+                            const char *name, const char *text, enum rt_config_rank rank) {
     if (old->option == CONFIG_NONE) return false;
     const struct rt_option *option = &loading->table->options[old->option];
     return is_first_name(option, name) ? first_name_loses(option, old, text, rank)
@@ -113,7 +113,7 @@ bool rt_config_give(struct rt_config_loading *loading, const char *name, const c
         foreign = CONFIG_NONE;
     struct rt_config_given *given = given_find(loading, name, option, foreign);
     if (given) {
-        bool old_counts = loses(loading, given, name, text, rank);
+        bool old_counts = new_value_loses(loading, given, name, text, rank);
         if (rank == CONFIG_RANK_FILE) warn_of_two(loading, given, name, text, where, old_counts);
         if (old_counts) return true;
         given_clear(given);
@@ -139,7 +139,7 @@ void rt_config_loading_fini(struct rt_config_loading *loading) {
 
 // CHECKING VALUES
 
-static void judge_option(struct rt_config_loading *loading, const struct rt_config_given *given) {
+static void option_check(struct rt_config_loading *loading, const struct rt_config_given *given) {
     const struct rt_option *option = &loading->table->options[given->option];
     if (option->old_name && strcmp(given->name, option->old_name) == 0) {
         rt_config_say(loading->report, CONFIG_WARNING, given->where, "%s is now called %s",
@@ -177,7 +177,8 @@ static bool is_silent(const struct rt_foreign_key *key, const char *text) {
     return false;
 }
 
-static void judge_foreign(struct rt_config_loading *loading, const struct rt_config_given *given) {
+static void foreign_key_check(struct rt_config_loading *loading,
+                              const struct rt_config_given *given) {
     const struct rt_foreign_key *key = rt_config_foreign(loading->table, (size_t)given->foreign);
     if (is_silent(key, given->text)) return;
     struct shown shown = value_shown(given);
@@ -191,10 +192,10 @@ static void judge_foreign(struct rt_config_loading *loading, const struct rt_con
     }
 }
 
-void rt_config_judge(struct rt_config_loading *loading) {
+void rt_config_check_given(struct rt_config_loading *loading) {
     for (size_t i = 0; i < loading->given_count; i++) {
         const struct rt_config_given *given = &loading->given[i];
-        if (given->option != CONFIG_NONE) judge_option(loading, given);
-        if (given->foreign != CONFIG_NONE) judge_foreign(loading, given);
+        if (given->option != CONFIG_NONE) option_check(loading, given);
+        if (given->foreign != CONFIG_NONE) foreign_key_check(loading, given);
     }
 }

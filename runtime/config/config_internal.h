@@ -59,7 +59,7 @@ enum rt_config_severity { CONFIG_NOTE, CONFIG_WARNING, CONFIG_ERROR };
 // Adds "where: error: text". After a hundred lines it only counts errors and warnings.
 void rt_config_say(struct rt_config_report *report, enum rt_config_severity severity,
                    const char *where, const char *format, ...) RT_PRINTF(4, 5);
-bool rt_config_has_room(const struct rt_config_report *report);
+bool rt_config_has_capacity(const struct rt_config_report *report);
 
 // The index of the option with this name (also and old_name included), or CONFIG_NONE.
 int rt_config_find(const struct rt_option_table *table, const char *name);
@@ -71,7 +71,7 @@ size_t rt_config_foreign_count(const struct rt_option_table *table);
 bool rt_config_give(struct rt_config_loading *loading, const char *name, const char *text,
                     const char *where, enum rt_config_rank rank);
 // Checks the values that take effect and reports what is wrong with them.
-void rt_config_judge(struct rt_config_loading *loading);
+void rt_config_check_given(struct rt_config_loading *loading);
 void rt_config_loading_fini(struct rt_config_loading *loading);
 // Sets `suggestion` to "; did you mean x?", or to nothing when no name is near.
 void rt_config_suggest(const struct rt_option_table *table, const char *name, bool kebab,
@@ -86,8 +86,8 @@ void rt_config_kebab(const char *name, char out[CONFIG_NAME_SIZE]);
 // SOURCES (config_file.c, config_flags.c)
 
 // Handles a key from the file or from a PULSAR_PREFIX_ variable, whether it is known or not.
-void rt_config_take_key(struct rt_config_loading *loading, const char *key, const char *value,
-                        const char *where);
+void rt_config_apply_key(struct rt_config_loading *loading, const char *key, const char *value,
+                         const char *where);
 // For an unknown key. Reports an error and returns true if it is nearly a protecting key.
 bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *key,
                                 const char *value, const char *where);

@@ -58,7 +58,8 @@ static void bytes_store(const struct rt_option *option, void *config, uint64_t b
     rt_option_store(option, config, value);
 }
 
-static void key_list(struct rt_buf *list, const struct rt_option *option, const void *config) {
+static void key_list_append(struct rt_buf *list, const struct rt_option *option,
+                            const void *config) {
     rt_buf_print(list, "%s%s=", list->size ? ", " : "", option->name);
     rt_config_get(option, config, list);
 }
@@ -72,9 +73,9 @@ static void key_fit(const struct rt_config_loading *loading, void *config,
         uint64_t standard = key->standard_bytes ? key->standard_bytes : bytes_load(option, config);
         bytes_store(option, config, rt_memory_share(plan->limit_bytes, standard));
     } else if (key->times) {
-        key_list(&plan->given, option, config);
+        key_list_append(&plan->given, option, config);
     } else if (key->pool_bytes && bytes_load(option, config) > key->pool_bytes) {
-        key_list(&plan->beyond_pool, option, config);
+        key_list_append(&plan->beyond_pool, option, config);
     }
     plan->bytes += key->times * bytes_load(option, config);
 }

@@ -11,7 +11,7 @@ enum { LINES_MAX = 100, TEXT_SIZE = 1024 };
 
 // REPORT
 
-bool rt_config_has_room(const struct rt_config_report *report) {
+bool rt_config_has_capacity(const struct rt_config_report *report) {
     return report->errors + report->warnings < LINES_MAX;
 }
 
@@ -34,7 +34,7 @@ static void blank_out_controls(char *text) {
 
 void rt_config_say(struct rt_config_report *report, enum rt_config_severity severity,
                    const char *where, const char *format, ...) {
-    bool has_room = rt_config_has_room(report);
+    bool has_room = rt_config_has_capacity(report);
     report->errors += severity == CONFIG_ERROR;
     report->warnings += severity == CONFIG_WARNING;
     if (!has_room) return;
@@ -45,7 +45,7 @@ void rt_config_say(struct rt_config_report *report, enum rt_config_severity seve
     va_end(args);
     blank_out_controls(text);
     rt_buf_print(&report->text, "%s: %s: %s\n", where, severity_name(severity), text);
-    if (!rt_config_has_room(report)) {
+    if (!rt_config_has_capacity(report)) {
         rt_buf_print(&report->text, "%s: note: further messages are not shown\n", where);
     }
 }

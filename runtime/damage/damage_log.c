@@ -120,14 +120,14 @@ static void file_load_now(struct rt_damage_log *log) {
 
 // THE LOOP'S PART: saving and closing
 
-static void advance(struct rt_damage_log *log);
+static void log_advance(struct rt_damage_log *log);
 
-static void save_run(struct rt_work *work) {
+static void save_work(struct rt_work *work) {
     struct rt_damage_log *log = rt_container_of(work, struct rt_damage_log, save);
     log->save_err = file_update_now(log);
 }
 
-static void save_done(struct rt_work *work) {
+static void on_save_done(struct rt_work *work) {
     struct rt_damage_log *log = rt_container_of(work, struct rt_damage_log, save);
     log->is_saving = false;
     if (log->save_err) {
@@ -135,7 +135,7 @@ static void save_done(struct rt_work *work) {
                     log->directory, rt_err_name(log->save_err));
         rt_timer_retry(&log->retry, RT_RETRY_LONG);
     }
-    advance(log);
+    log_advance(log);
 }
 
 static void log_free(struct rt_damage_log *log) {
@@ -147,13 +147,13 @@ static void log_free(struct rt_damage_log *log) {
     rt_free(log);
 }
 
-static void advance(struct rt_damage_log *log) {
+static void log_advance(struct rt_damage_log *log) {
     if (log->is_saving) return;
     bool may_save = log->closed ? !log->is_last_save_started : !rt_timer_is_armed(&log->retry);
     if (may_save && is_file_behind(log)) {
         log->is_saving = true;
         log->is_last_save_started = log->closed != NULL;
-        rt_work_submit(&log->save, log->loop, save_run, save_done, "damage.save");
+        rt_work_submit(&log->save, log->loop, save_work, on_save_done, "damage.save");
     } else if (log->closed && !log->is_notice_posted) {  // no other thread reports any more
         rt_defer(log->loop, log->closed);
         log_free(log);
@@ -161,16 +161,16 @@ static void advance(struct rt_damage_log *log) {
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    advance(rt_container_of(timer, struct rt_damage_log, retry));
+    log_advance(rt_container_of(timer, struct rt_damage_log, retry));
 }
 
-static void notice_run(struct rt_task *task) {
+static void on_notice(struct rt_task *task) {
     struct rt_damage_log *log = rt_container_of(task, struct rt_damage_log, notice);
     pthread_mutex_lock(&log->lock);
     log->is_notice_posted = false;
     pthread_mutex_unlock(&log->lock);
     if (log->follower) log->follower->reported(log->follower);
-    advance(log);
+    log_advance(log);
 }
 
 struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct rt_loop *loop,
@@ -182,7 +182,7 @@ struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct 
     rt_damage_text_set(log->server, sizeof(log->server), rt_bytes_of(server));
     pthread_mutex_init(&log->lock, NULL);
     pthread_mutex_init(&log->file_lock, NULL);
-    rt_task_init(&log->notice, notice_run, "damage.notice");
+    rt_task_init(&log->notice, on_notice, "damage.notice");
     rt_timer_init(&log->retry, loop, retry_fire, "damage.retry");
     if (directory) file_load_now(log);
     return log;
@@ -191,7 +191,7 @@ struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct 
 void rt_damage_log_close(struct rt_damage_log *log, struct rt_task *closed) {
     assert(!log->closed && closed);
     log->closed = closed;
-    advance(log);
+    log_advance(log);
 }
 
 // REPORTING
@@ -224,8 +224,8 @@ static bool report_add(struct rt_damage_log *log, struct rt_damage *report) {
 }
 
 RT_PRINTF(4, 0)
-static void report_make(struct rt_damage_log *log, enum rt_damage_kind kind,
-                        struct rt_damage_entries entries, const char *format, va_list args) {
+static void report_create(struct rt_damage_log *log, enum rt_damage_kind kind,
+                          struct rt_damage_entries entries, const char *format, va_list args) {
     char text[2 * RT_DAMAGE_TEXT_SIZE];
     struct rt_damage report = {.kind = kind,
                                .entries = entries,
@@ -248,7 +248,7 @@ void rt_damage_report(struct rt_damage_log *log, enum rt_damage_kind kind, const
     const struct rt_damage_entries none = {RT_DAMAGE_UNKNOWN, RT_DAMAGE_UNKNOWN, RT_DAMAGE_UNKNOWN};
     va_list args;
     va_start(args, format);
-    if (log) report_make(log, kind, none, format, args);
+    if (log) report_create(log, kind, none, format, args);
     va_end(args);
 }
 
@@ -256,6 +256,6 @@ void rt_damage_report_entries(struct rt_damage_log *log, enum rt_damage_kind kin
                               struct rt_damage_entries entries, const char *format, ...) {
     va_list args;
     va_start(args, format);
-    if (log) report_make(log, kind, entries, format, args);
+    if (log) report_create(log, kind, entries, format, args);
     va_end(args);
 }

@@ -279,7 +279,7 @@ static const char *failure_text(struct rt_http_forward *forward, rt_err err) {
 }
 
 // `done` may free the forward, and the end of the reply frees the request's arena.
-static void finish(struct rt_http_forward *forward, rt_err err) {
+static void forward_finish(struct rt_http_forward *forward, rt_err err) {
     struct rt_http_request *request = forward->request;
     bool is_replying = forward->is_replying, is_upgraded = forward->is_upgraded;
     if (!forward->status) forward->status = err == RT_ETIMEDOUT ? 504 : 502;
@@ -304,11 +304,11 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     struct rt_http_forward *forward = forward_of(conn);
     body_stop(forward);
     if (forward->is_replying && forward->response.state == RT_HTTP_RESPONSE_COMPLETE)
-        return finish(forward, RT_OK);
-    if (forward->failure) return finish(forward, forward->failure);
+        return forward_finish(forward, RT_OK);
+    if (forward->failure) return forward_finish(forward, forward->failure);
     bool has_more_hosts = forward->hosts_tried < rt_http_url_host_count(forward->url);
     if (forward->is_redirected || (!forward->is_head_sent && has_more_hosts)) return dial(forward);
-    finish(forward, why ? why : rt_http_response_end(&forward->response));
+    forward_finish(forward, why ? why : rt_http_response_end(&forward->response));
 }
 
 // An invalid URL is dialed as an empty address, so that the failure comes in a later turn.

@@ -48,13 +48,13 @@ struct rt_bytes rt_http_response_field(const struct rt_http_response *response, 
 
 // THE BODY
 
-static void complete(struct rt_http_response *response) {
+static void response_complete(struct rt_http_response *response) {
     rt_buf_append(&response->body, RT_BYTES("", 1));
     response->body.size--;
     response->state = RT_HTTP_RESPONSE_COMPLETE;
 }
 
-static bool body_has_room(const struct rt_http_response *response, uint64_t size) {
+static bool body_has_capacity(const struct rt_http_response *response, uint64_t size) {
     size_t most = response->body_size_max ? response->body_size_max : RT_HTTP_RESPONSE_BODY_MAX;
     return size <= most - response->body.size;
 }
@@ -71,16 +71,16 @@ static rt_err body_begin(struct rt_http_response *response) {
         response->state = RT_HTTP_RESPONSE_STATUS;
     } else if (is_upgrade || response->answers_head || response->status == 204 ||
                response->status == 304) {
-        complete(response);
+        response_complete(response);
     } else if (coding.data) {
         if (!is_word(coding, "chunked")) return RT_EPROTO;
         response->state = RT_HTTP_RESPONSE_CHUNK_SIZE;
     } else if (length.data) {
         if (!response->has_length) return RT_EPROTO;
         response->body_left = response->length;
-        if (!body_has_room(response, response->body_left)) return RT_ETOOBIG;
+        if (!body_has_capacity(response, response->body_left)) return RT_ETOOBIG;
         response->state = RT_HTTP_RESPONSE_SIZED_BODY;
-        if (!response->body_left) complete(response);
+        if (!response->body_left) response_complete(response);
     } else {
         response->state = RT_HTTP_RESPONSE_OPEN_BODY;
     }
@@ -90,7 +90,7 @@ static rt_err body_begin(struct rt_http_response *response) {
 static rt_err body_feed(struct rt_http_response *response, struct rt_bytes *bytes) {
     bool is_sized = response->state != RT_HTTP_RESPONSE_OPEN_BODY;
     size_t size = is_sized && response->body_left < bytes->size ? response->body_left : bytes->size;
-    if (!body_has_room(response, size)) return RT_ETOOBIG;
+    if (!body_has_capacity(response, size)) return RT_ETOOBIG;
     rt_buf_append(&response->body, RT_BYTES(bytes->data, size));
     *bytes = rt_bytes_skip(*bytes, size);
     if (!is_sized) return RT_OK;
@@ -99,7 +99,7 @@ static rt_err body_feed(struct rt_http_response *response, struct rt_bytes *byte
     if (response->state == RT_HTTP_RESPONSE_CHUNK_DATA)
         response->state = RT_HTTP_RESPONSE_CHUNK_END;
     else
-        complete(response);
+        response_complete(response);
     return RT_OK;
 }
 
@@ -131,7 +131,7 @@ static rt_err chunk_size_parse(struct rt_http_response *response, struct rt_byte
     const uint8_t *extension = line.size ? memchr(line.data, ';', line.size) : NULL;
     if (extension) line.size = (size_t)(extension - line.data);
     if (!number_parse(without_blanks(line), 16, &response->body_left)) return RT_EPROTO;
-    if (!body_has_room(response, response->body_left)) return RT_ETOOBIG;
+    if (!body_has_capacity(response, response->body_left)) return RT_ETOOBIG;
     response->state = response->body_left ? RT_HTTP_RESPONSE_CHUNK_DATA : RT_HTTP_RESPONSE_TRAILERS;
     response->lines_size = 0;
     return RT_OK;
@@ -146,7 +146,7 @@ static rt_err line_parse(struct rt_http_response *response, struct rt_bytes line
         return line.size ? RT_EPROTO : RT_OK;
     }
     assert(response->state == RT_HTTP_RESPONSE_TRAILERS);
-    if (!line.size) complete(response);
+    if (!line.size) response_complete(response);
     return RT_OK;
 }
 
@@ -190,7 +190,7 @@ rt_err rt_http_response_consume(struct rt_http_response *response, struct rt_byt
 }
 
 rt_err rt_http_response_end(struct rt_http_response *response) {
-    if (response->state == RT_HTTP_RESPONSE_OPEN_BODY) complete(response);
+    if (response->state == RT_HTTP_RESPONSE_OPEN_BODY) response_complete(response);
     return response->state == RT_HTTP_RESPONSE_COMPLETE ? RT_OK : RT_ECLOSED;
 }
 

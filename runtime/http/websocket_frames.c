@@ -62,7 +62,7 @@ static bool is_control(const struct websocket_parser *parser) {
     return (parser->header[0] & OPCODE) >= WEBSOCKET_CLOSE;
 }
 
-static void header_done(struct websocket_parser *parser, struct websocket_event *event) {
+static void header_complete(struct websocket_parser *parser, struct websocket_event *event) {
     const char *problem = header_problem(parser);
     uint64_t size = payload_size(parser);
     if (problem) return fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, problem);
@@ -116,7 +116,7 @@ static bool status_is_valid(unsigned status) {
            (status >= 3000 && status <= 4999);
 }
 
-static void control_done(struct websocket_parser *parser, struct websocket_event *event) {
+static void control_complete(struct websocket_parser *parser, struct websocket_event *event) {
     struct rt_bytes data = RT_BYTES(parser->control, parser->control_size);
     *event = (struct websocket_event){.type = WEBSOCKET_CONTROL,
                                       .opcode = parser->header[0] & OPCODE,
@@ -137,12 +137,12 @@ static void message_report(struct websocket_parser *parser, struct websocket_eve
                                       .data = rt_buf_bytes(&parser->message)};
 }
 
-static void frame_done(struct websocket_parser *parser, struct websocket_event *event) {
+static void frame_complete(struct websocket_parser *parser, struct websocket_event *event) {
     bool is_last = parser->header[0] & LAST;
     struct rt_bytes data = rt_buf_bytes(&parser->message);
     parser->in_payload = false;
     parser->header_size = 0;
-    if (is_control(parser)) return control_done(parser, event);
+    if (is_control(parser)) return control_complete(parser, event);
     if (!is_last) return;
     parser->in_message = false;
     if (parser->message_opcode == WEBSOCKET_TEXT && rt_utf8_valid_size(data) < data.size)
@@ -150,7 +150,7 @@ static void frame_done(struct websocket_parser *parser, struct websocket_event *
     message_report(parser, event);
 }
 
-static struct rt_bytes first_of(struct rt_bytes in, uint64_t size) {
+static struct rt_bytes prefix_of(struct rt_bytes in, uint64_t size) {
     return RT_BYTES(in.data, size < in.size ? (size_t)size : in.size);
 }
 
@@ -164,17 +164,17 @@ size_t websocket_parser_feed(struct websocket_parser *parser, struct rt_bytes in
     while (event->type == WEBSOCKET_NOTHING) {
         struct rt_bytes some;
         if (parser->in_payload) {
-            some = first_of(in, parser->left);
+            some = prefix_of(in, parser->left);
             payload_add(parser, some);
-            if (parser->left == 0) frame_done(parser, event);
+            if (parser->left == 0) frame_complete(parser, event);
             if (parser->is_stream && parser->message.size) message_report(parser, event);
         } else {
-            some = first_of(in, header_size(parser) - parser->header_size);
+            some = prefix_of(in, header_size(parser) - parser->header_size);
             if (!some.size) break;
             memcpy(parser->header + parser->header_size, some.data, some.size);
             parser->header_size += some.size;
             if (parser->header_size > 2 && parser->header_size == header_size(parser))
-                header_done(parser, event);
+                header_complete(parser, event);
         }
         in = rt_bytes_skip(in, some.size);
         if (!in.size && (!parser->in_payload || parser->left)) break;

@@ -58,7 +58,7 @@ rt_err rt_json_parse_content(struct rt_bytes text, json_t **value, struct rt_why
     return text_parse(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, value, why);
 }
 
-static int append(const char *text, size_t size, void *out) {
+static int dump_append(const char *text, size_t size, void *out) {
     rt_buf_append(out, RT_BYTES(text, size));
     return 0;
 }
@@ -98,12 +98,12 @@ void rt_json_print(const json_t *value, struct rt_buf *out) {
         rt_json_print_number(json_integer_value(value), out);
     else if (json_is_boolean(value))
         rt_buf_append(out, rt_bytes_of(json_is_true(value) ? "true" : "false"));
-    else if (!json_is_real(value) || json_dump_callback(value, append, out, JSON_ENCODE_ANY))
+    else if (!json_is_real(value) || json_dump_callback(value, dump_append, out, JSON_ENCODE_ANY))
         rt_buf_append(out, RT_BYTES_LITERAL("null"));
 }
 
 void rt_json_print_sorted(const json_t *value, struct rt_buf *out) {
-    json_dump_callback(value, append, out, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
+    json_dump_callback(value, dump_append, out, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
 }
 
 const char *rt_json_text_of(const json_t *object, const char *key) {

@@ -105,7 +105,7 @@ static void holder_close(struct holder *self) {
     rt_conn_close(conn, RT_ECANCELED);
 }
 
-static void holder_count(struct holder *self, struct pool *reserved_in) {
+static void holder_charge(struct holder *self, struct pool *reserved_in) {
     size_t bytes = CONN_BYTES + self->protocol_bytes + (reserved_in ? self->reserved_bytes : 0);
     if (self->under) bytes += TLS_BYTES;
     rt_charge_set(&self->charge, login_budget(self->all->loop), bytes);
@@ -124,9 +124,9 @@ static void holder_count(struct holder *self, struct pool *reserved_in) {
 
 // A peer that keeps the loop busy gets the account "login/", so all such peers together take turns
 // with the tenants.
-static void holder_recount(struct rt_conn *conn) {
+static void holder_recharge(struct rt_conn *conn) {
     struct holder *self = holder_of_conn(conn);
-    holder_count(self, self->is_reserved ? self->pool : NULL);
+    holder_charge(self, self->is_reserved ? self->pool : NULL);
     if (!conn->account && conn->options.framing != RT_FRAMES_RAW &&
         conn->stats.in_frames > UNTIMED_FRAMES)
         conn->account = rt_account_get(rt_loop_machine(conn->loop), RT_BYTES_LITERAL("login/"));
@@ -135,7 +135,7 @@ static void holder_recount(struct rt_conn *conn) {
 void rt_conn_login_charge(struct rt_conn *conn, size_t bytes) {
     if (!conn->login) return;
     holder_of_conn(conn)->protocol_bytes = bytes;
-    holder_recount(conn);
+    holder_recharge(conn);
 }
 
 // RESERVING
@@ -156,7 +156,7 @@ static uint64_t pool_serve(struct pool *pool, uint64_t now_ns) {
         rt_list_remove(&self->waiter);
         self->grace_end_ns =
             now_ns + (GRACE_MS + self->reserved_bytes / GRACE_BYTES_PER_MS) * RT_NS_PER_MS;
-        holder_count(self, pool);
+        holder_charge(self, pool);
         self->granted(self->conn);
     }
     return UINT64_MAX;
@@ -172,8 +172,8 @@ static void pools_serve(struct rt_timer *timer) {
     pools_drop(all);
 }
 
-static void reservation_ask(struct rt_conn *conn, enum pool_id pool, size_t bytes,
-                            void (*granted)(struct rt_conn *conn)) {
+static void reservation_request(struct rt_conn *conn, enum pool_id pool, size_t bytes,
+                                void (*granted)(struct rt_conn *conn)) {
     if (!conn->login) return;
     struct holder *self = holder_of_conn(conn);
     assert(!self->is_reserved && !rt_list_is_linked(&self->waiter));
@@ -185,17 +185,17 @@ static void reservation_ask(struct rt_conn *conn, enum pool_id pool, size_t byte
 
 void rt_conn_login_reserve(struct rt_conn *conn, size_t bytes,
                            void (*granted)(struct rt_conn *conn)) {
-    reservation_ask(conn, POOL_MESSAGES, bytes, granted);
+    reservation_request(conn, POOL_MESSAGES, bytes, granted);
 }
 
 void rt_conn_login_reserve_handshake(struct rt_conn *conn, void (*granted)(struct rt_conn *conn)) {
-    reservation_ask(conn, POOL_HANDSHAKES, HANDSHAKE_BYTES, granted);
+    reservation_request(conn, POOL_HANDSHAKES, HANDSHAKE_BYTES, granted);
 }
 
 void rt_conn_login_unreserve(struct rt_conn *conn) {
     if (!conn->login) return;
     rt_list_remove(&holder_of_conn(conn)->waiter);
-    holder_count(holder_of_conn(conn), NULL);
+    holder_charge(holder_of_conn(conn), NULL);
 }
 
 // BEGINNING AND ENDING
@@ -242,7 +242,7 @@ static void holder_leave(struct rt_conn *conn) {
 void rt_conn_await_login(struct rt_conn *conn) {
     if (conn->login || conn->account || conn->state >= CONN_CLOSING) return;
     struct holder *self = RT_NEW(struct holder);
-    self->hooks = (struct rt_login_wait){holder_recount, holder_leave};
+    self->hooks = (struct rt_login_wait){holder_recharge, holder_leave};
     self->all = pools_hold(conn->loop);
     self->conn = conn;
     self->under = conn->transport->under ? conn->transport->under(conn) : NULL;
@@ -253,7 +253,7 @@ void rt_conn_await_login(struct rt_conn *conn) {
     if (self->under && self->under->state >= CONN_CLOSING) self->under = NULL;
     if (self->under) self->under->login = &self->hooks;
     conn->login = &self->hooks;
-    holder_count(self, NULL);
+    holder_charge(self, NULL);
 }
 
 void rt_conn_logged_in(struct rt_conn *conn) {

@@ -9,7 +9,7 @@ static bool is_full(struct rt_metrics *metrics, const char *used, const char *li
     return most > 0 && 100 * (double)rt_metrics_sum(metrics, used) >= percent * most;
 }
 
-bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_metrics *metrics, uint64_t now_ns) {
+bool rt_scarcity_update(struct rt_scarcity *self, struct rt_metrics *metrics, uint64_t now_ns) {
     static const char *const texts[2][2] = {{NULL, "files"}, {"memory", "memory files"}};
     const char *former = self->text;
     if (now_ns < self->next_ns) return false;

@@ -20,6 +20,6 @@ struct rt_scarcity {
 
 // Must be called every few seconds or more often, and samples every 5 s. Returns whether `text` has
 // changed.
-bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_metrics *metrics, uint64_t now_ns);
+bool rt_scarcity_update(struct rt_scarcity *self, struct rt_metrics *metrics, uint64_t now_ns);
 
 #endif

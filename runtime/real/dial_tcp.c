@@ -40,7 +40,7 @@ static void attempt_abandon(struct real_dial *dial) {
     dial->fd = -1;
 }
 
-static void finish(struct real_dial *dial, int fd) {
+static void dial_finish(struct real_dial *dial, int fd) {
     void (*done)(void *, int, rt_err) = dial->done;
     void *context = dial->context;
     rt_err err = fd < 0 ? dial->err : RT_OK;
@@ -48,7 +48,7 @@ static void finish(struct real_dial *dial, int fd) {
     done(context, fd, err);
 }
 
-static void note(struct real_dial *dial, int code) {
+static void error_record(struct real_dial *dial, int code) {
     if (!dial->err) dial->err = real_tcp_err(code);
 }
 
@@ -98,7 +98,7 @@ static int source_bind(struct rt_loop *loop, int fd) {
 }
 
 // Tries the remaining addresses, up to one whose answer has to be waited for.
-static void go_on(struct real_dial *dial) {
+static void dial_continue(struct real_dial *dial) {
     bool keepalive = real_machine_of(rt_loop_machine(dial->loop))->dial_keepalive;
     while (dial->tried < dial->addresses.count) {
         const union real_address *address = &dial->addresses.at[dial->tried++];
@@ -113,45 +113,45 @@ static void go_on(struct real_dial *dial) {
             if (!dial->err) dial->err = err;
         } else {
             if (!code) code = result_of(dial, fd);
-            if (!code) return finish(dial, fd);
-            note(dial, code);
+            if (!code) return dial_finish(dial, fd);
+            error_record(dial, code);
         }
         if (fd >= 0) close(fd);
     }
-    finish(dial, -1);
+    dial_finish(dial, -1);
 }
 
-static void attempt_ready(struct real_source *source, uint32_t events) {
+static void on_attempt_ready(struct real_source *source, uint32_t events) {
     struct real_dial *dial = rt_container_of(source, struct real_dial, source);
     (void)events;
     int fd = dial->fd, code = result_of(dial, fd);
     if (!code) {
         attempt_end(dial);
-        finish(dial, fd);
+        dial_finish(dial, fd);
         return;
     }
-    note(dial, code);
+    error_record(dial, code);
     attempt_abandon(dial);
-    go_on(dial);
+    dial_continue(dial);
 }
 
-static void attempt_late(struct rt_timer *timer) {
+static void attempt_timeout_fire(struct rt_timer *timer) {
     struct real_dial *dial = rt_container_of(timer, struct real_dial, timer);
-    note(dial, ETIMEDOUT);
+    error_record(dial, ETIMEDOUT);
     attempt_abandon(dial);
-    go_on(dial);
+    dial_continue(dial);
 }
 
-static void start_run(struct rt_task *task) {
+static void on_start(struct rt_task *task) {
     struct real_dial *dial = rt_container_of(task, struct real_dial, start);
     dial->started = true;
     if (dial->lookup) dial->err = real_lookup_end(dial->lookup, &dial->addresses);
     if (dial->canceled)
         rt_free(dial);
     else if (dial->err)
-        finish(dial, -1);
+        dial_finish(dial, -1);
     else
-        go_on(dial);
+        dial_continue(dial);
 }
 
 struct real_dial *real_dial_start(struct rt_loop *loop, const char *text, uint64_t timeout_ms,
@@ -161,10 +161,10 @@ struct real_dial *real_dial_start(struct rt_loop *loop, const char *text, uint64
                                .done = done,
                                .context = context,
                                .timeout_ms = timeout_ms,
-                               .source.ready = attempt_ready,
+                               .source.ready = on_attempt_ready,
                                .fd = -1};
-    rt_task_init(&dial->start, start_run, "dial");
-    rt_timer_init(&dial->timer, loop, attempt_late, "dial");
+    rt_task_init(&dial->start, on_start, "dial");
+    rt_timer_init(&dial->timer, loop, attempt_timeout_fire, "dial");
     struct rt_address address;
     dial->err = rt_address_parse(text, &address, NULL);
     bool has_host = !dial->err && address.host[0] && strcmp(address.host, "*") != 0;

@@ -236,7 +236,7 @@ static void transfer_begin(struct client *client, struct rt_fetch *fetch) {
 
 // THE THREAD
 
-static void finished_take(struct client *client) {
+static void finished_transfers_end(struct client *client) {
     int left;
     for (CURLMsg *message; (message = client->curl.multi_info_read(client->multi, &left));) {
         if (message->msg != CURLMSG_DONE) continue;
@@ -286,7 +286,7 @@ static void stalled_end(struct client *client) {
 }
 
 // Begins the requests that were started since the last call. Returns false at the end.
-static bool started_take(struct client *client) {
+static bool queued_fetches_begin(struct client *client) {
     pthread_mutex_lock(&client->lock);
     struct rt_fetch *fetch = client->first;
     bool goes_on = !client->stopping, has_canceled = client->has_canceled;
@@ -307,7 +307,7 @@ static bool started_take(struct client *client) {
     return goes_on;
 }
 
-// Closes all connections. A wake-up may get lost, so started_take() has to follow.
+// Closes all connections. A wake-up may get lost, so queued_fetches_begin() has to follow.
 static void multi_replace(struct client *client) {
     CURLM *former = client->multi, *multi = client->curl.multi_init();
     if (!multi) rt_panic("out of memory for HTTP requests");
@@ -349,11 +349,11 @@ static void client_run(void *argument) {
     struct client *client = argument;
     rt_machine_enter(client->machine);
     library_open(client);
-    while (started_take(client)) {
+    while (queued_fetches_begin(client)) {
         int running = 0;
         if (client->multi) {
             client->curl.multi_perform(client->multi, &running);
-            finished_take(client);
+            finished_transfers_end(client);
             stalled_end(client);
         }
         started_await(client);

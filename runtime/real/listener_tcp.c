@@ -78,20 +78,20 @@ void real_tcp_refuse(struct rt_incoming *incoming) {
 
 // ACCEPTING
 
-static void more_later(struct tcp_door *door) {
+static void accept_later(struct tcp_door *door) {
     if (door->more_queued) return;
     door->more_queued = true;
     rt_defer(door->loop, &door->more);
 }
 
 // These concern one connection that has failed already, or a signal.
-static bool is_passing(int code) {
+static bool is_transient(int code) {
     return code == ECONNABORTED || code == EINTR || code == EPROTO || code == EPERM;
 }
 
 static void accept_failed(struct tcp_door *door, int code) {
     if (code == EAGAIN) return;
-    if (is_passing(code)) return more_later(door);
+    if (is_transient(code)) return accept_later(door);
     rt_listener_failed(door->listener, real_tcp_err(code));
     rt_timer_retry(&door->listener->retry, RT_RETRY_SHORT);
 }
@@ -104,10 +104,10 @@ static void accept_all(struct tcp_door *door) {
         if (fd < 0) return accept_failed(door, errno);
         rt_listener_incoming(door->listener, incoming_new(door, fd, &peer));
     }
-    if (!door->closing) more_later(door);
+    if (!door->closing) accept_later(door);
 }
 
-static void door_ready(struct real_source *source, uint32_t events) {
+static void on_acceptable(struct real_source *source, uint32_t events) {
     struct tcp_door *door = rt_container_of(source, struct tcp_door, source);
     (void)events;
     if (!rt_timer_is_armed(&door->listener->retry)) accept_all(door);
@@ -118,7 +118,7 @@ static void retry_fire(struct rt_timer *timer) {
     accept_all(listener->transport_state);
 }
 
-static void more_run(struct rt_task *task) {
+static void accept_or_detach(struct rt_task *task) {
     struct tcp_door *door = rt_container_of(task, struct tcp_door, more);
     door->more_queued = false;
     if (!door->closing) {
@@ -182,8 +182,8 @@ rt_err real_tcp_listen(struct rt_listener *listener, const char *address, struct
     if (listener->tls && strcmp(listener->transport->scheme, "tcp") == 0)
         return rt_why_set(why, RT_EINVAL, "TLS needs a tls+tcp:// address");
     struct tcp_door *door = RT_NEW(struct tcp_door);
-    *door =
-        (struct tcp_door){.listener = listener, .loop = listener->loop, .source.ready = door_ready};
+    *door = (struct tcp_door){
+        .listener = listener, .loop = listener->loop, .source.ready = on_acceptable};
     if (listener->transport == &real_ipc) door->path = listener->address + strlen("ipc://");
     rt_err err = door->path ? real_socket_file_listen(door->path, &door->fd, why)
                             : door_bind(door, address, why);
@@ -195,7 +195,7 @@ rt_err real_tcp_listen(struct rt_listener *listener, const char *address, struct
         rt_free(door);
         return err;
     }
-    rt_task_init(&door->more, more_run, "accept");
+    rt_task_init(&door->more, accept_or_detach, "accept");
     rt_timer_init(&listener->retry, listener->loop, retry_fire, listener->events->name);
     listener->transport_state = door;
     return RT_OK;
@@ -208,5 +208,5 @@ void real_tcp_unlisten(struct rt_listener *listener) {
     real_poller_forget(real_loop_poller(door->loop), &door->source);
     if (door->path) unlink(door->path);
     close(door->fd);
-    more_later(door);
+    accept_later(door);
 }

@@ -65,8 +65,8 @@ static void slots_grow(struct real_poller *poller) {
     poller->slot_count = count;
 }
 
-static int control(struct real_poller *poller, int operation, const struct real_source *source,
-                   int fd, uint32_t events) {
+static int epoll_control(struct real_poller *poller, int operation,
+                         const struct real_source *source, int fd, uint32_t events) {
     uint64_t generation = poller->slots[source->slot].generation;
     struct epoll_event event = {.events = events | EPOLLET,
                                 .data.u64 = generation << 32 | source->slot};
@@ -80,8 +80,9 @@ rt_err real_poller_add(struct real_poller *poller, struct real_source *source, i
     struct slot *slot = &poller->slots[source->slot];
     poller->first_free = slot->next_free;
     slot->source = source;
-    int failed = control(poller, EPOLL_CTL_ADD, source, fd, events);
-    if (failed && errno == EEXIST) failed = control(poller, EPOLL_CTL_MOD, source, fd, events);
+    int failed = epoll_control(poller, EPOLL_CTL_ADD, source, fd, events);
+    if (failed && errno == EEXIST)
+        failed = epoll_control(poller, EPOLL_CTL_MOD, source, fd, events);
     if (!failed) return RT_OK;
     rt_err err = rt_err_from_errno(errno);
     real_poller_forget(poller, source);
@@ -90,7 +91,7 @@ rt_err real_poller_add(struct real_poller *poller, struct real_source *source, i
 
 void real_poller_change(struct real_poller *poller, const struct real_source *source, int fd,
                         uint32_t events) {
-    int failed = control(poller, EPOLL_CTL_MOD, source, fd, events);
+    int failed = epoll_control(poller, EPOLL_CTL_MOD, source, fd, events);
     assert(!failed);
     (void)failed;
 }
@@ -108,7 +109,7 @@ void real_poller_forget(struct real_poller *poller, struct real_source *source) 
 
 // EVENTS
 
-static void churn_later(struct real_poller *poller) {
+static void deferred_events_later(struct real_poller *poller) {
     if (poller->is_churn_queued) return;
     poller->is_churn_queued = true;
     poller->churn_queued_ns = real_mono_ns();
@@ -116,7 +117,7 @@ static void churn_later(struct real_poller *poller) {
 }
 
 // On a busy loop the slice grows, so that the queue gets a third of the time.
-static void churn_run(struct rt_task *task) {
+static void deferred_events_run(struct rt_task *task) {
     struct real_poller *poller = rt_container_of(task, struct real_poller, churn);
     const uint64_t now_ns = real_mono_ns(), share_ns = (now_ns - poller->churn_queued_ns) / 2;
     const uint64_t end_ns = now_ns + (share_ns > CHURN_SLICE_NS ? share_ns : CHURN_SLICE_NS);
@@ -128,7 +129,7 @@ static void churn_run(struct rt_task *task) {
         source->ready(source, events);
         if (real_mono_ns() >= end_ns) break;
     }
-    if (!rt_list_is_empty(&poller->put_off)) churn_later(poller);
+    if (!rt_list_is_empty(&poller->put_off)) deferred_events_later(poller);
 }
 
 // Whether to defer an event of a peer that connects or disconnects. `end_ns` is the end of the
@@ -150,7 +151,7 @@ static void event_handle(struct real_poller *poller, struct real_source *source,
     if (!is_put_off) return source->ready(source, events);
     if (!source->put_off_events) rt_list_push_back(&poller->put_off, &source->put_off);
     source->put_off_events |= events;
-    churn_later(poller);
+    deferred_events_later(poller);
 }
 
 static void batch_run(struct rt_task *task) {
@@ -167,7 +168,7 @@ static void batch_run(struct rt_task *task) {
     atomic_store_explicit(&batch->waits, false, memory_order_release);
 }
 
-static struct batch *batch_free(struct real_poller *poller) {
+static struct batch *free_batch_find(struct real_poller *poller) {
     for (unsigned i = 0; i < BATCHES; i++) {
         struct batch *batch = &poller->batches[i];
         if (!atomic_load_explicit(&batch->waits, memory_order_acquire)) return batch;
@@ -176,7 +177,7 @@ static struct batch *batch_free(struct real_poller *poller) {
 }
 
 bool real_poller_is_full(const struct real_poller *poller) {
-    return !batch_free((struct real_poller *)(uintptr_t)poller);
+    return !free_batch_find((struct real_poller *)(uintptr_t)poller);
 }
 
 // WAITING
@@ -188,7 +189,7 @@ static int coarse_wait(const struct real_poller *poller, struct epoll_event *eve
     return epoll_wait(poller->epoll_fd, events, BATCH_EVENTS, limit);
 }
 
-static int fetch(struct real_poller *poller, struct epoll_event *events, uint64_t wait_ns) {
+static int events_fetch(struct real_poller *poller, struct epoll_event *events, uint64_t wait_ns) {
     if (poller->is_coarse || wait_ns == 0) return coarse_wait(poller, events, wait_ns);
     struct timespec wait = {.tv_sec = (time_t)(wait_ns / RT_NS_PER_S),
                             .tv_nsec = (long)(wait_ns % RT_NS_PER_S)};
@@ -200,7 +201,7 @@ static int fetch(struct real_poller *poller, struct epoll_event *events, uint64_
 }
 
 void real_poller_wait(struct real_poller *poller, uint64_t until_ns) {
-    struct batch *batch = batch_free(poller);
+    struct batch *batch = free_batch_find(poller);
     if (!batch) {
         uint64_t wake_ups;
         // Returns at once if the eventfd was written before, which is harmless: the caller checks
@@ -214,7 +215,7 @@ void real_poller_wait(struct real_poller *poller, uint64_t until_ns) {
         uint64_t now_ns = real_mono_ns();
         wait_ns = until_ns > now_ns ? until_ns - now_ns : 0;
     }
-    int count = fetch(poller, batch->events, wait_ns);
+    int count = events_fetch(poller, batch->events, wait_ns);
     assert(count >= 0 || errno == EINTR);
     if (count <= 0 || (count == 1 && batch->events[0].data.u64 == WAKE_UP)) return;
     batch->count = (unsigned)count;
@@ -238,7 +239,7 @@ struct real_poller *real_poller_new(struct rt_loop *loop) {
     poller->loop = loop;
     poller->first_free = NO_SLOT;
     rt_list_init(&poller->put_off);
-    rt_task_init(&poller->churn, churn_run, "sockets that come or go");
+    rt_task_init(&poller->churn, deferred_events_run, "sockets that come or go");
     poller->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     poller->wake_fd = eventfd(0, EFD_CLOEXEC);
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.u64 = WAKE_UP};

@@ -36,7 +36,7 @@ socklen_t real_address_size(const union real_address *address) {
     return address->any.sa_family == AF_INET6 ? sizeof(address->in6) : sizeof(address->in);
 }
 
-static void add(struct real_addresses *addresses, const struct addrinfo *info) {
+static void address_add(struct real_addresses *addresses, const struct addrinfo *info) {
     bool known = info->ai_family == AF_INET || info->ai_family == AF_INET6;
     if (!known || addresses->count == REAL_ADDRESSES_MAX) return;
     memcpy(&addresses->at[addresses->count++], info->ai_addr, info->ai_addrlen);
@@ -53,7 +53,8 @@ static rt_err look_up(const char *host, uint16_t port, int flags,
     snprintf(service, sizeof(service), "%u", port);
     addresses->count = 0;
     if (getaddrinfo(host, service, &hints, &found)) return RT_ENOTFOUND;
-    for (const struct addrinfo *info = found; info; info = info->ai_next) add(addresses, info);
+    for (const struct addrinfo *info = found; info; info = info->ai_next)
+        address_add(addresses, info);
     freeaddrinfo(found);
     return addresses->count ? RT_OK : RT_ENOTFOUND;
 }
@@ -83,7 +84,7 @@ rt_err real_resolve_now(const char *host, uint16_t port, struct real_addresses *
 // LOOKUPS
 
 // Called under the lock.
-static struct real_lookup *take(void) {
+static struct real_lookup *lookup_pop(void) {
     struct real_lookup *lookup = first;
     if (!lookup) return NULL;
     first = lookup->next;
@@ -93,7 +94,7 @@ static struct real_lookup *take(void) {
 
 // Called under the lock, so that the loop exists: its connections cancel their lookups before it
 // ends.
-static void finish(struct real_lookup *lookup) {
+static void lookup_finish(struct real_lookup *lookup) {
     if (lookup->state == LOOKUP_CANCELED) {
         rt_free(lookup);
         return;
@@ -106,13 +107,13 @@ static void *lookups_run(void *argument) {
     (void)argument;
     prctl(PR_SET_NAME, "resolver");
     pthread_mutex_lock(&lock);
-    for (struct real_lookup *lookup; (lookup = take());) {
+    for (struct real_lookup *lookup; (lookup = lookup_pop());) {
         bool canceled = lookup->state == LOOKUP_CANCELED;
         pthread_mutex_unlock(&lock);
         if (!canceled)
             lookup->err = real_resolve_now(lookup->host, lookup->port, &lookup->addresses);
         pthread_mutex_lock(&lock);
-        finish(lookup);
+        lookup_finish(lookup);
     }
     thread_count--;
     pthread_mutex_unlock(&lock);

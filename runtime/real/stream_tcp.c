@@ -101,7 +101,7 @@ void real_tcp_peer_name(const union real_address *address, char *name, size_t si
     rt_endpoint_print(&peer, name);
 }
 
-static void step_later(struct tcp_link *link) {
+static void advance_later(struct tcp_link *link) {
     if (link->step_queued) return;
     link->step_queued = true;
     rt_defer(link->loop, &link->step);
@@ -131,7 +131,7 @@ static bool splice_now(struct tcp_link *link) {
     if (size < 0 && errno == EAGAIN) link->readable = false;
     if (size <= 0) return !link->readable;
     link->last_size = (size_t)size;
-    step_later(link);
+    advance_later(link);
     splice->moved(splice, (size_t)size);
     return true;
 }
@@ -140,7 +140,7 @@ static bool splice_now(struct tcp_link *link) {
 static void receive_end(struct tcp_link *link, ssize_t size, int code) {
     if (size < 0 && code == EINTR) {
         link->readable = true;
-        step_later(link);
+        advance_later(link);
     } else if (size < 0 && code != EAGAIN) {
         link->readable = true;
         report_received(link, 0, real_tcp_err(code));
@@ -151,42 +151,42 @@ static void receive_end(struct tcp_link *link, ssize_t size, int code) {
     }
 }
 
-static void aside_run(struct rt_work *work) {
+static void worker_receive(struct rt_work *work) {
     struct aside *aside = rt_container_of(work, struct aside, work);
     aside->size = recv(aside->fd, aside->memory, aside->capacity, 0);
     aside->code = errno;
 }
 
 // Events, a close or a cancellation may have come meanwhile, and the next step handles them.
-static void aside_ran(struct rt_work *work) {
+static void on_worker_received(struct rt_work *work) {
     struct aside aside = *rt_container_of(work, struct aside, work);
     struct tcp_link *link = aside.link;
     rt_free(link->aside);
     link->aside = NULL;
     if (!link->closing) receive_end(link, aside.size, aside.code);
-    if (link->closing || (link->memory && !link->aside)) step_later(link);
+    if (link->closing || (link->memory && !link->aside)) advance_later(link);
 }
 
 // Whether the next receive goes to a receiver thread. Called when a receive has just ended, so a
 // socket that is still readable has a backlog.
-static bool goes_aside(const struct tcp_link *link) {
+static bool receives_on_worker(const struct tcp_link *link) {
     return link->readable && link->capacity >= ASIDE_MIN && !link->splice &&
            rt_loop_machine(link->loop)->loop_count > 1;
 }
 
-static void aside_begin(struct tcp_link *link) {
+static void worker_receive_begin(struct tcp_link *link) {
     struct rt_machine *machine = rt_loop_machine(link->loop);
     struct aside *aside = link->aside = RT_NEW(struct aside);
     *aside = (struct aside){
         .link = link, .fd = link->fd, .memory = link->memory, .capacity = link->capacity};
     link->readable = false;
-    rt_work_init(&aside->work, link->loop, aside_run, aside_ran, link->step.name);
+    rt_work_init(&aside->work, link->loop, worker_receive, on_worker_received, link->step.name);
     real_work_pool_submit(real_machine_of(machine)->receivers, &aside->work);
 }
 
 static void receive_now(struct tcp_link *link);
 
-static void turn_came(struct rt_account_wait *turn) {
+static void on_turn(struct rt_account_wait *turn) {
     struct tcp_link *link = rt_container_of(turn, struct tcp_link, turn);
     if (link->memory && link->readable) receive_now(link);
 }
@@ -196,7 +196,7 @@ static void receive_now(struct tcp_link *link) {
     struct rt_account *account = link->capacity > TURN_BYTES ? link->conn->account : NULL;
     if (!rt_account_contends(account, link->loop, RT_RESOURCE_LOOPS)) account = NULL;
     if (!rt_account_work_begin(account, link->loop))
-        return rt_account_await_turn(account, link->loop, &link->turn, turn_came);
+        return rt_account_await_turn(account, link->loop, &link->turn, on_turn);
     if (account) link->capacity = TURN_BYTES;
     link->readable = false;
     ssize_t size = recv(link->fd, link->memory, link->capacity, 0);
@@ -209,10 +209,10 @@ static void link_receive(struct rt_conn *conn, uint8_t *memory, size_t capacity)
     struct tcp_link *link = conn->transport_state;
     link->memory = memory;
     link->capacity = capacity;
-    if (goes_aside(link))
-        aside_begin(link);
+    if (receives_on_worker(link))
+        worker_receive_begin(link);
     else if (link->readable)
-        step_later(link);
+        advance_later(link);
 }
 
 static bool link_await_input(struct rt_conn *conn) {
@@ -231,12 +231,12 @@ static void input_arrived(struct tcp_link *link) {
 static void link_unreceive(struct rt_conn *conn) {
     struct tcp_link *link = conn->transport_state;
     link->unreceiving = true;
-    step_later(link);
+    advance_later(link);
 }
 
 // SENDING
 
-static void wait_for_room(struct tcp_link *link) {
+static void wait_for_writable(struct tcp_link *link) {
     link->sending = link->had_backlog = true;
     if (link->watches_room) return;
     link->watches_room = true;
@@ -260,7 +260,7 @@ static void link_send(struct rt_conn *conn, const struct rt_slice *pieces, unsig
     if (size >= 0)
         rt_conn_sent(conn, (size_t)size, RT_OK);
     else if (errno == EAGAIN)
-        wait_for_room(link);
+        wait_for_writable(link);
     else
         rt_conn_sent(conn, 0, real_tcp_err(errno));
 }
@@ -329,7 +329,7 @@ static void report_canceled(struct tcp_link *link) {
     rt_conn_sent(link->conn, 0, RT_ECANCELED);
 }
 
-static void step_run(struct rt_task *task) {
+static void link_advance(struct rt_task *task) {
     struct tcp_link *link = rt_container_of(task, struct tcp_link, step);
     link->step_queued = false;
     if (link->aside) return;
@@ -353,7 +353,7 @@ static struct tcp_link *link_new(struct rt_conn *conn) {
     link->loop = conn->loop;
     link->fd = -1;
     link->source.ready = link_ready;
-    rt_task_init(&link->step, step_run, conn->events->name);
+    rt_task_init(&link->step, link_advance, conn->events->name);
     conn->transport_state = link;
     return link;
 }
@@ -372,7 +372,7 @@ static void link_dialed(void *context, int fd, rt_err err) {
     link->dial = NULL;
     link->failed = err;
     if (!err) link_watch(link, fd);
-    step_run(&link->step);
+    link_advance(&link->step);
 }
 
 static void link_dial(struct rt_conn *conn, const char *address) {
@@ -385,7 +385,7 @@ static void link_dial_refuse(struct rt_conn *conn, const char *address) {
     struct tcp_link *link = link_new(conn);
     (void)address;
     link->failed = RT_EADDRESS;
-    step_later(link);
+    advance_later(link);
 }
 
 static void link_accept(struct rt_conn *conn, struct rt_incoming *incoming) {
@@ -393,7 +393,7 @@ static void link_accept(struct rt_conn *conn, struct rt_incoming *incoming) {
     link->source.is_new = true;
     link_watch(link, (int)(intptr_t)incoming->transport_state);
     rt_free(incoming);
-    step_later(link);
+    advance_later(link);
 }
 
 static void link_move(struct rt_conn *from, struct rt_conn *to) {
@@ -409,7 +409,7 @@ static void link_close(struct rt_conn *conn) {
     if (link->dial) real_dial_cancel(link->dial);
     link->dial = NULL;
     if (!link->aside) socket_close(link);
-    step_later(link);
+    advance_later(link);
 }
 
 const struct rt_transport real_tcp = {

@@ -74,8 +74,8 @@ static void round_begin(struct matching *m, struct places *places, uint32_t fact
     places->count = 0;
 }
 
-static bool step_takes(const struct rt_pattern *pattern, const struct step *step,
-                       uint32_t character) {
+static bool step_accepts(const struct rt_pattern *pattern, const struct step *step,
+                         uint32_t character) {
     if (step->kind == STEP_MATCH) return false;
     for (int32_t i = step->x; i < step->x + step->y; i++) {
         if (character >= pattern->ranges[i].first && character <= pattern->ranges[i].last)
@@ -99,7 +99,7 @@ static void character_match(const struct rt_pattern *pattern, struct matching *m
     for (size_t i = 0; i < now->count; i++) {
         size_t at = now->steps[i];
         m->work += 1 + (uint64_t)pattern->steps[at].y;
-        if (step_takes(pattern, &pattern->steps[at], character)) place_add(m, next, at + 1);
+        if (step_accepts(pattern, &pattern->steps[at], character)) place_add(m, next, at + 1);
     }
 }
 
@@ -142,7 +142,7 @@ static bool whole_matches(const struct rt_pattern *pattern, struct rt_bytes name
 
 // Returns the character after `*at`, or for a backward program the one before it, and moves past
 // it.
-static uint32_t char_pass(const struct rt_pattern *pattern, struct rt_bytes name, size_t *at) {
+static uint32_t char_next(const struct rt_pattern *pattern, struct rt_bytes name, size_t *at) {
     if (!pattern->is_backward) {
         struct rt_bytes rest = rt_bytes_skip(name, *at);
         const uint32_t found = char_read(pattern, &rest);
@@ -188,7 +188,7 @@ static bool program_scan(const struct rt_pattern *pattern, struct rt_bytes name,
             facts[at] |= bit;
         }
         if (at == end) return false;
-        const uint32_t character = char_pass(pattern, name, &at);
+        const uint32_t character = char_next(pattern, name, &at);
         character_match(pattern, &m, character, facts[at]);
     }
 }

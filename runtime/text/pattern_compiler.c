@@ -61,7 +61,7 @@ static bool next_is(const struct parser *p, char wanted) {
     return !p->err && p->rest.size && p->rest.data[0] == (uint8_t)wanted;
 }
 
-static bool take(struct parser *p, const char *wanted) {
+static bool prefix_skip(struct parser *p, const char *wanted) {
     bool is_there = !p->err && rt_bytes_starts_with(p->rest, rt_bytes_of(wanted));
     if (is_there) p->rest = rt_bytes_skip(p->rest, strlen(wanted));
     return is_there;
@@ -137,7 +137,7 @@ static const struct {
 
 // Adds the ranges of a class, such as \d. For a negated class, such as \D, adds the gaps between
 // its ranges, which are in ascending order.
-static bool class_take(struct parser *p, uint32_t name) {
+static bool class_parse(struct parser *p, uint32_t name) {
     for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
         uint32_t next = 0;
         bool is_negated = name == (uint32_t)(classes[i].name - 'a' + 'A');
@@ -157,7 +157,7 @@ static bool class_take(struct parser *p, uint32_t name) {
 }
 
 // Parses what follows a backslash. Returns true if it was a class, whose ranges were added.
-static bool escape_take(struct parser *p, uint32_t *found) {
+static bool escape_parse(struct parser *p, uint32_t *found) {
     static const char plain[] = "tnrf", meant[] = "\t\n\r\f";
     if (!p->rest.size) {
         fail(p, RT_EINVAL);
@@ -168,41 +168,41 @@ static bool escape_take(struct parser *p, uint32_t *found) {
     bool is_name = is_alphanumeric(*found);
     if (known) *found = (uint32_t)meant[known - plain];
     if (known || !is_name) return false;
-    if (class_take(p, *found)) return true;
+    if (class_parse(p, *found)) return true;
     fail(p, RT_EUNSUPPORTED);
     return false;
 }
 
-static void set_take(struct parser *p) {
+static void set_parse(struct parser *p) {
     size_t begin = p->pattern->range_count;
-    bool is_negated = take(p, "^"), is_first = true;
+    bool is_negated = prefix_skip(p, "^"), is_first = true;
     for (; !p->err && (is_first || !next_is(p, ']')); is_first = false) {
         if (!p->rest.size) return fail(p, RT_EINVAL);
         // Nested sets are not supported.
-        if (next_is(p, '[') || take(p, "&&")) return fail(p, RT_EUNSUPPORTED);
+        if (next_is(p, '[') || prefix_skip(p, "&&")) return fail(p, RT_EUNSUPPORTED);
         uint32_t first = char_read(p->pattern, &p->rest), last;
-        if (first == '\\' && escape_take(p, &first)) continue;
+        if (first == '\\' && escape_parse(p, &first)) continue;
         last = first;
         if (next_is(p, '-') && p->rest.size > 1 && p->rest.data[1] != ']') {
-            (void)take(p, "-");
+            (void)prefix_skip(p, "-");
             last = char_read(p->pattern, &p->rest);
-            if (last == '\\' && escape_take(p, &last)) fail(p, RT_EINVAL);
+            if (last == '\\' && escape_parse(p, &last)) fail(p, RT_EINVAL);
         }
         range_add(p, first, last);
     }
-    (void)take(p, "]");
+    (void)prefix_skip(p, "]");
     ranges_end(p, begin, is_negated);
 }
 
-static void choices_take(struct parser *p);
+static void alternation_parse(struct parser *p);
 
 // Parses up to the closing bracket, where the flags become `outer_flags` again.
-static void enclosed_take(struct parser *p, unsigned outer_flags) {
+static void enclosed_parse(struct parser *p, unsigned outer_flags) {
     if (++p->depth > DEPTH_MAX) return fail(p, RT_ETOOBIG);
-    choices_take(p);
+    alternation_parse(p);
     p->depth--;
     p->flags = outer_flags;
-    if (!take(p, ")")) fail(p, RT_EINVAL);
+    if (!prefix_skip(p, ")")) fail(p, RT_EINVAL);
 }
 
 static void lookaround_compile(struct parser *p, bool is_ahead) {
@@ -210,7 +210,7 @@ static void lookaround_compile(struct parser *p, bool is_ahead) {
     const struct rt_bytes text = p->rest;
     own->is_backward = is_ahead;
     p->pattern = own;
-    enclosed_take(p, p->flags);
+    enclosed_parse(p, p->flags);
     p->pattern = outer;
     p->lookaround_steps += own->step_count;
     if (whole->lookaround_count == LOOKAROUNDS_MAX) fail(p, RT_ETOOBIG);
@@ -223,7 +223,7 @@ static void lookaround_compile(struct parser *p, bool is_ahead) {
 }
 
 // All repetitions of a lookaround share one program.
-static void lookaround_take(struct parser *p, bool is_ahead, bool is_wanted) {
+static void lookaround_parse(struct parser *p, bool is_ahead, bool is_wanted) {
     size_t n = 0;
     while (n < p->whole->lookaround_count && p->lookaround_texts[n].data != p->rest.data) n++;
     if (n < p->whole->lookaround_count) {
@@ -236,34 +236,35 @@ static void lookaround_take(struct parser *p, bool is_ahead, bool is_wanted) {
 }
 
 // Parses letters such as "i" or "s-i". Returns false if there are none.
-static bool flags_take(struct parser *p) {
+static bool flags_parse(struct parser *p) {
     bool is_on = true, is_there = false;
     for (;; is_there = true) {
-        if (is_on && take(p, "-")) is_on = false;
-        const unsigned flag = take(p, "i") ? IGNORES_CASE : 0;
-        const unsigned meant = !flag && take(p, "s") ? DOT_TAKES_ALL : flag;
+        if (is_on && prefix_skip(p, "-")) is_on = false;
+        const unsigned flag = prefix_skip(p, "i") ? IGNORES_CASE : 0;
+        const unsigned meant = !flag && prefix_skip(p, "s") ? DOT_TAKES_ALL : flag;
         if (!meant) return is_there;
         p->flags = is_on ? p->flags | meant : p->flags & ~meant;
     }
 }
 
-static void group_take(struct parser *p) {
+static void group_parse(struct parser *p) {
     static const char *const lookarounds[] = {"=", "!", "<=", "<!"};
     const unsigned outer_flags = p->flags;
-    if (!take(p, "?")) return enclosed_take(p, outer_flags);
+    if (!prefix_skip(p, "?")) return enclosed_parse(p, outer_flags);
     for (size_t i = 0; p->whole->is_search && i < sizeof(lookarounds) / sizeof(*lookarounds); i++) {
-        if (take(p, lookarounds[i]))
-            return lookaround_take(p, lookarounds[i][0] != '<', !strchr(lookarounds[i], '!'));
+        if (prefix_skip(p, lookarounds[i]))
+            return lookaround_parse(p, lookarounds[i][0] != '<', !strchr(lookarounds[i], '!'));
     }
-    bool has_name = take(p, "P<") || (take(p, "<") && !next_is(p, '=') && !next_is(p, '!'));
-    while (has_name && p->rest.size && !take(p, ">")) p->rest = rt_bytes_skip(p->rest, 1);
+    bool has_name =
+        prefix_skip(p, "P<") || (prefix_skip(p, "<") && !next_is(p, '=') && !next_is(p, '!'));
+    while (has_name && p->rest.size && !prefix_skip(p, ">")) p->rest = rt_bytes_skip(p->rest, 1);
     // Such flags hold up to the end of the enclosing group.
-    if (!has_name && p->whole->is_search && flags_take(p) && take(p, ")")) return;
-    if (!has_name && !take(p, ":")) return fail(p, RT_EUNSUPPORTED);
-    enclosed_take(p, outer_flags);
+    if (!has_name && p->whole->is_search && flags_parse(p) && prefix_skip(p, ")")) return;
+    if (!has_name && !prefix_skip(p, ":")) return fail(p, RT_EUNSUPPORTED);
+    enclosed_parse(p, outer_flags);
 }
 
-static bool anchor_take(struct parser *p) {
+static bool anchor_parse(struct parser *p) {
     static const struct {
         const char *text;
         uint32_t bit;
@@ -273,37 +274,38 @@ static bool anchor_take(struct parser *p) {
                    {"\\z", AT_VERY_END, true}, {"\\b", AT_BOUNDARY, true},
                    {"\\B", AT_BOUNDARY, false}};
     for (size_t i = 0; i < sizeof(anchors) / sizeof(*anchors); i++) {
-        if ((anchors[i].text[1] && !p->whole->is_search) || !take(p, anchors[i].text)) continue;
+        if ((anchors[i].text[1] && !p->whole->is_search) || !prefix_skip(p, anchors[i].text))
+            continue;
         assertion_add(p, anchors[i].bit, anchors[i].is_wanted);
         return true;
     }
     return false;
 }
 
-static void atom_take(struct parser *p) {
+static void atom_parse(struct parser *p) {
     size_t begin = p->pattern->range_count;
-    if (!p->is_quoted && take(p, "\\Q")) p->is_quoted = true;
+    if (!p->is_quoted && prefix_skip(p, "\\Q")) p->is_quoted = true;
     if (p->pattern->is_pcre && (p->is_quoted || next_is(p, '{'))) return fail(p, RT_EUNSUPPORTED);
-    if (p->is_quoted && take(p, "\\E")) {
+    if (p->is_quoted && prefix_skip(p, "\\E")) {
         p->is_quoted = false;
         return;
     }
     if (!p->rest.size) return;  // \Q at the end of the pattern
     bool is_meant = !p->is_quoted;
-    if (is_meant && anchor_take(p)) return;
+    if (is_meant && anchor_parse(p)) return;
     uint32_t found = char_read(p->pattern, &p->rest);
-    if (is_meant && found == '(') return group_take(p);
-    if (is_meant && found == '[') return set_take(p);
+    if (is_meant && found == '(') return group_parse(p);
+    if (is_meant && found == '[') return set_parse(p);
     if (is_meant && (found == '*' || found == '+' || found == '?')) return fail(p, RT_EINVAL);
     if (is_meant && found == '.') {
         if (!(p->flags & DOT_TAKES_ALL)) range_add(p, '\n', '\n');
         return ranges_end(p, begin, true);
     }
-    if (!is_meant || found != '\\' || !escape_take(p, &found)) range_add(p, found, found);
+    if (!is_meant || found != '\\' || !escape_parse(p, &found)) range_add(p, found, found);
     ranges_end(p, begin, false);
 }
 
-static bool number_take(struct parser *p, unsigned *number) {
+static bool number_parse(struct parser *p, unsigned *number) {
     bool is_there = false;
     *number = 0;
     while (p->rest.size && p->rest.data[0] >= '0' && p->rest.data[0] <= '9') {
@@ -321,54 +323,56 @@ struct times {  // high 0: no upper limit
 };
 
 // Parses what follows the opening brace.
-static bool bounds_take(struct parser *p, struct times *times) {
-    if (!number_take(p, &times->low)) return false;
+static bool bounds_parse(struct parser *p, struct times *times) {
+    if (!number_parse(p, &times->low)) return false;
     times->high = times->low;
-    if (take(p, "}")) return times->high > 0;
+    if (prefix_skip(p, "}")) return times->high > 0;
     times->high = 0;
-    if (!take(p, ",")) return false;
-    if (take(p, "}")) return true;
-    return number_take(p, &times->high) && take(p, "}") && times->high && times->high >= times->low;
+    if (!prefix_skip(p, ",")) return false;
+    if (prefix_skip(p, "}")) return true;
+    return number_parse(p, &times->high) && prefix_skip(p, "}") && times->high &&
+           times->high >= times->low;
 }
 
 // Parses a quantifier. Returns false when there is none.
-static bool times_take(struct parser *p, struct times *times) {
+static bool quantifier_parse(struct parser *p, struct times *times) {
     *times = (struct times){0};
     if (p->is_quoted || p->err) return false;
-    if (take(p, "*")) return true;
+    if (prefix_skip(p, "*")) return true;
     times->low = 1;
-    if (take(p, "+")) return true;
+    if (prefix_skip(p, "+")) return true;
     *times = (struct times){.high = 1};
-    if (take(p, "?")) return true;
-    if (!take(p, "{")) return false;
-    if (!bounds_take(p, times)) fail(p, RT_EINVAL);
+    if (prefix_skip(p, "?")) return true;
+    if (!prefix_skip(p, "{")) return false;
+    if (!bounds_parse(p, times)) fail(p, RT_EINVAL);
     return true;
 }
 
 // Parses the atom once more, to compile another repetition of it.
-static void atom_again(struct parser *p, struct rt_bytes text, size_t atom_size) {
+static void atom_repeat(struct parser *p, struct rt_bytes text, size_t atom_size) {
     struct rt_bytes rest = p->rest;
     p->whole->repeated_bytes += atom_size + 1;
     if (p->whole->repeated_bytes > REPEATED_BYTES_MAX) return fail(p, RT_ETOOBIG);
     p->rest = text;
-    atom_take(p);
+    atom_parse(p);
     p->rest = rest;
 }
 
-static void piece_take(struct parser *p) {
+static void quantified_parse(struct parser *p) {
     struct rt_bytes text = p->rest;
     size_t begin = p->pattern->step_count;
     struct times times;
-    atom_take(p);
+    atom_parse(p);
     size_t atom_size = text.size - p->rest.size;
-    if (!times_take(p, &times)) return;
+    if (!quantifier_parse(p, &times)) return;
     unsigned low = times.low, high = times.high;
     // Lazy and possessive quantifiers make no difference when the whole text must match.
-    if (!take(p, "?") && take(p, "+") && p->pattern->is_pcre) fail(p, RT_EUNSUPPORTED);
-    for (unsigned i = 1; i < low && !p->err; i++) atom_again(p, text, atom_size);
+    if (!prefix_skip(p, "?") && prefix_skip(p, "+") && p->pattern->is_pcre)
+        fail(p, RT_EUNSUPPORTED);
+    for (unsigned i = 1; i < low && !p->err; i++) atom_repeat(p, text, atom_size);
     if (high && high == low) return;
     if (low) begin = p->pattern->step_count;
-    if (low) atom_again(p, text, atom_size);
+    if (low) atom_repeat(p, text, atom_size);
     if (!high) {  // no upper limit: a loop
         size_t size = p->pattern->step_count - begin;
         step_put(p, begin, STEP_FORK, 1, size + 2);
@@ -377,24 +381,24 @@ static void piece_take(struct parser *p) {
     }
     for (unsigned i = low; i < high && !p->err; i++) {  // each remaining repetition is optional
         if (i > low) begin = p->pattern->step_count;
-        if (i > low) atom_again(p, text, atom_size);
+        if (i > low) atom_repeat(p, text, atom_size);
         step_put(p, begin, STEP_FORK, 1, p->pattern->step_count - begin + 1);
     }
 }
 
-static void choices_take(struct parser *p) {
+static void alternation_parse(struct parser *p) {
     size_t begin = p->pattern->step_count;
     while (!p->err && p->rest.size && (p->is_quoted || (!next_is(p, '|') && !next_is(p, ')')))) {
         const size_t middle = p->pattern->step_count;
-        piece_take(p);
+        quantified_parse(p);
         if (p->pattern->is_backward) steps_rotate(p->pattern, begin, middle);
     }
-    if (!take(p, "|")) return;
+    if (!prefix_skip(p, "|")) return;
     step_put(p, begin, STEP_FORK, 1, p->pattern->step_count - begin + 2);
     size_t jump = p->pattern->step_count;
     step_put(p, jump, STEP_JUMP, 0, 0);
     if (++p->depth > DEPTH_MAX) return fail(p, RT_ETOOBIG);
-    choices_take(p);
+    alternation_parse(p);
     p->depth--;
     if (!p->err) p->pattern->steps[jump].x = (int32_t)(p->pattern->step_count - jump);
 }
@@ -411,7 +415,7 @@ struct rt_pattern *rt_pattern_compile(struct rt_bytes text, bool is_search, bool
     struct rt_pattern *pattern = program_new(is_pcre);
     struct parser p = {.whole = pattern, .pattern = pattern, .rest = text};
     pattern->is_search = is_search;
-    choices_take(&p);
+    alternation_parse(&p);
     if (p.rest.size) fail(&p, RT_EINVAL);  // unmatched closing bracket
     if (p.lookaround_steps + pattern->step_count > ALL_STEPS_MAX) fail(&p, RT_ETOOBIG);
     if (p.err) {

@@ -27,7 +27,7 @@ char *rt_time_print(uint64_t ms, char text[RT_TIME_TEXT_SIZE]) {
 }
 
 // Reads exactly `digits` digits and checks the bounds.
-static uint64_t number(struct rt_reader *r, unsigned digits, uint64_t least, uint64_t most) {
+static uint64_t number_read(struct rt_reader *r, unsigned digits, uint64_t least, uint64_t most) {
     uint64_t value = 0;
     for (unsigned i = 0; i < digits; i++) {
         uint8_t c = rt_read_u8(r);
@@ -55,42 +55,42 @@ static uint64_t month_days(uint64_t year, uint64_t month) {
 }
 
 // Returns the number of days since 1970.
-static uint64_t date(struct rt_reader *r) {
-    uint64_t year = number(r, 4, 1970, 9999);
+static uint64_t date_read_days(struct rt_reader *r) {
+    uint64_t year = number_read(r, 4, 1970, 9999);
     expect(r, '-');
-    uint64_t month = number(r, 2, 1, 12);
+    uint64_t month = number_read(r, 2, 1, 12);
     expect(r, '-');
-    uint64_t day = number(r, 2, 1, month_days(year, month));
+    uint64_t day = number_read(r, 2, 1, month_days(year, month));
     uint64_t march_year = month > 2 ? year : year - 1;
     uint64_t march_month = month > 2 ? month - 3 : month + 9;
     return 365 * march_year + march_year / 4 - march_year / 100 + march_year / 400 +
            (153 * march_month + 2) / 5 + day - 1 - DAYS_BEFORE_1970;
 }
 
-static uint64_t hours_and_minutes(struct rt_reader *r, uint64_t hours_max) {
-    uint64_t hours = number(r, 2, 0, hours_max);
+static uint64_t hours_and_minutes_read(struct rt_reader *r, uint64_t hours_max) {
+    uint64_t hours = number_read(r, 2, 0, hours_max);
     expect(r, ':');
-    return (60 * hours + number(r, 2, 0, 59)) * 60000;
+    return (60 * hours + number_read(r, 2, 0, 59)) * 60000;
 }
 
 static uint64_t fraction_ms(struct rt_reader *r) {
     uint64_t ms = 0, unit = 100;
     for (; rt_reader_left(r) && *r->at >= '0' && *r->at <= '9'; unit /= 10)
-        ms += unit * number(r, 1, 0, 9);
+        ms += unit * number_read(r, 1, 0, 9);
     return ms;
 }
 
 rt_err rt_time_parse(struct rt_bytes text, uint64_t *ms) {
     struct rt_reader r = rt_reader_over(text);
-    uint64_t days = date(&r);
+    uint64_t days = date_read_days(&r);
     expect(&r, 'T');
-    uint64_t time = days * DAY_MS + hours_and_minutes(&r, 23);
-    if (skip(&r, ':')) time += 1000 * number(&r, 2, 0, 59);
+    uint64_t time = days * DAY_MS + hours_and_minutes_read(&r, 23);
+    if (skip(&r, ':')) time += 1000 * number_read(&r, 2, 0, 59);
     if (skip(&r, '.')) time += fraction_ms(&r);
     if (!skip(&r, 'Z')) {
         bool is_east = skip(&r, '+');
         if (!is_east) expect(&r, '-');
-        uint64_t offset = hours_and_minutes(&r, 18);
+        uint64_t offset = hours_and_minutes_read(&r, 18);
         if (is_east && offset > time) return RT_EINVAL;
         time = is_east ? time - offset : time + offset;
     }

@@ -210,7 +210,7 @@ rt_err rt_tls_context_open(const struct rt_tls *tls, bool server, struct rt_tls_
     self->verifies_name = !server && tls->verify_peer && !tls->any_server_name;
     self->bio = rt_tls_bio_method();
     if (!self->bio) rt_panic("TLS: out of memory");
-    rt_tls_expiry_note(self);
+    rt_tls_expiry_register(self);
     *context = self;
     return RT_OK;
 }

@@ -33,7 +33,7 @@ static X509 *certificate_read(struct rt_bytes text) {
     return certificate;
 }
 
-rt_err rt_certificate_key_make(struct rt_buf *key, struct rt_why *why) {
+rt_err rt_certificate_key_generate(struct rt_buf *key, struct rt_why *why) {
     EVP_PKEY *made = EVP_EC_gen("P-256");
     BIO *pem = BIO_new(BIO_s_mem());
     bool is_made = made && pem && PEM_write_bio_PrivateKey(pem, made, NULL, NULL, 0, NULL, NULL);

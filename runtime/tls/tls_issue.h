@@ -6,7 +6,7 @@
 #include "runtime/bytes.h"
 
 // Appends a new private key on the curve P-256, as PKCS #8 without a password.
-rt_err rt_certificate_key_make(struct rt_buf *key, struct rt_why *why);
+rt_err rt_certificate_key_generate(struct rt_buf *key, struct rt_why *why);
 
 struct rt_certificate_order {
     struct rt_bytes key;  // the private key of the subject

@@ -45,8 +45,8 @@ static void password_append(struct rt_buf *to, const char *password) {
     }
 }
 
-static void digest_make(const struct jks *jks, struct rt_bytes first, struct rt_bytes second,
-                        uint8_t digest[RT_SHA1_SIZE]) {
+static void digest_compute(const struct jks *jks, struct rt_bytes first, struct rt_bytes second,
+                           uint8_t digest[RT_SHA1_SIZE]) {
     struct rt_sha1 sha;
     rt_sha1_start(&sha);
     rt_sha1_add(&sha, rt_buf_bytes(&jks->password));
@@ -64,10 +64,10 @@ static EVP_PKEY *key_open(const struct jks *jks, struct rt_bytes sealed) {
     uint8_t *plain = rt_alloc(locked.size + 1);
     for (size_t i = 0; i < locked.size; i++) {
         if (i % RT_SHA1_SIZE == 0)
-            digest_make(jks, RT_BYTES(digest, sizeof(digest)), (struct rt_bytes){0}, digest);
+            digest_compute(jks, RT_BYTES(digest, sizeof(digest)), (struct rt_bytes){0}, digest);
         plain[i] = locked.data[i] ^ digest[i % RT_SHA1_SIZE];
     }
-    digest_make(jks, RT_BYTES(plain, locked.size), (struct rt_bytes){0}, digest);
+    digest_compute(jks, RT_BYTES(plain, locked.size), (struct rt_bytes){0}, digest);
     const unsigned char *at = plain;
     bool sound = memcmp(digest, locked.data + locked.size, sizeof(digest)) == 0;
     EVP_PKEY *key = sound ? d2i_AutoPrivateKey(NULL, &at, (long)locked.size) : NULL;
@@ -169,7 +169,7 @@ rt_err rt_tls_jks_read(struct rt_bytes content, const char *path, const char *pa
     jks.version = rt_read_be32(&jks.reader);
     if (content.size > sizeof(digest)) {
         struct rt_bytes signed_part = RT_BYTES(content.data, content.size - sizeof(digest));
-        digest_make(&jks, RT_BYTES_LITERAL("Mighty Aphrodite"), signed_part, digest);
+        digest_compute(&jks, RT_BYTES_LITERAL("Mighty Aphrodite"), signed_part, digest);
         // Like Java, reads certificates without a password, and then does not check the digest.
         if (password && memcmp(digest, signed_part.data + signed_part.size, sizeof(digest)) != 0)
             err =

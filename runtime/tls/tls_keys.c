@@ -36,7 +36,7 @@ static int public_encode(const EVP_PKEY *key, unsigned char **at) {
     return i2d_PUBKEY(key, at);
 }
 
-rt_err rt_key_pair_make(struct rt_buf *private_key, struct rt_buf *public_key) {
+rt_err rt_key_pair_generate(struct rt_buf *private_key, struct rt_buf *public_key) {
     EVP_PKEY *key = EVP_RSA_gen(RSA_BITS);
     bool is_made = key && der_append(private_encode(key, NULL), private_encode, key, private_key) &&
                    der_append(public_encode(key, NULL), public_encode, key, public_key);

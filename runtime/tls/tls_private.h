@@ -38,7 +38,7 @@ struct rt_tls_context {
 };
 
 struct rt_tls_context *rt_tls_context_hold(struct rt_tls_context *context);
-void rt_tls_expiry_note(struct rt_tls_context *context);  // real/tls/expiry.c
+void rt_tls_expiry_register(struct rt_tls_context *context);  // real/tls/expiry.c
 // tls_renew.c
 void rt_tls_files_look(struct rt_tls_context *context, uint64_t now_ns);  // renews, if it is time
 void rt_tls_files_see(const struct rt_tls *tls, uint64_t seen[RT_TLS_FILES][3]);

@@ -166,25 +166,25 @@ void rt_tls_mismatch_print(SSL *ssl, const char *setting, char text[RT_TLS_REASO
 
 // THE PEER OF A CONNECTION
 
-static const X509_NAME *certified(const struct rt_conn *conn) {
+static const X509_NAME *peer_subject_of(const struct rt_conn *conn) {
     const X509 *certificate = rt_tls_peer_certificate(conn);
     return certificate ? X509_get_subject_name(certificate) : NULL;
 }
 
 size_t rt_conn_certified_name(const struct rt_conn *conn, char *name, size_t size) {
-    const X509_NAME *subject = certified(conn);
+    const X509_NAME *subject = peer_subject_of(conn);
     name[0] = '\0';
     return subject ? rt_tls_common_name(subject, name, size) : 0;
 }
 
 bool rt_conn_certified_subject(const struct rt_conn *conn, struct rt_buf *subject) {
-    const X509_NAME *name = certified(conn);
+    const X509_NAME *name = peer_subject_of(conn);
     if (name) rt_tls_name_print(name, subject);
     return name != NULL;
 }
 
 bool rt_conn_certified_unit(const struct rt_conn *conn, struct rt_buf *unit) {
-    const X509_NAME *subject = certified(conn);
+    const X509_NAME *subject = peer_subject_of(conn);
     int at = subject ? X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, -1) : -1;
     if (at < 0) return false;
     uint8_t *text = NULL;

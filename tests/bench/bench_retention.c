@@ -28,8 +28,8 @@ static struct proto_ml_ledger row_make(const struct proto_ml_ledger *real, int64
     row.offload.uid_msb = (int64_t)rt_random_u64(random);
     row.offload.uid_lsb = (int64_t)rt_random_u64(random);
     row.property_count = 0;
-    managed_ledger_times_note(arena, &row, (uint64_t)row.closed_ms - LEDGER_MS + 2000,
-                              (uint64_t)row.closed_ms);
+    managed_ledger_times_record(arena, &row, (uint64_t)row.closed_ms - LEDGER_MS + 2000,
+                                (uint64_t)row.closed_ms);
     return row;
 }
 

@@ -62,7 +62,7 @@ static bool is_drained(const struct broker_definitions *all) {
         definitions_space_find(all, RT_BYTES_LITERAL("public/default"));
     struct gap_count gaps = {.report.add = gap_count_add};
     if (!space || !space->is_keeper) return false;
-    definitions_peers_tell(space, &gaps.report);
+    definitions_peers_report_gaps(space, &gaps.report);
     return !gaps.count && !space->table.note_count && definitions_workers_are_idle(space);
 }
 
@@ -413,7 +413,7 @@ static void removal_arrive(struct rt_timer *timer) {
                               made_ms, "ms", made_ms, "age", 60000);
     self->intake = (struct broker_definitions_intake){
         .space = "public/default", .cluster = "east", .records = self->records, .done = on_taken};
-    broker_definitions_take(service, &self->intake);
+    broker_definitions_receive(service, &self->intake);
 }
 
 static void arrival_run(struct rt_task *task) {

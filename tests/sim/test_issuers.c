@@ -95,7 +95,7 @@ static void pass_s(uint64_t seconds) {
 static void world_open(uint64_t seed, enum health health) {
     if (!private_key.size) {
         struct rt_buf public_key = {0};
-        cr_assert(!rt_key_pair_make(&private_key, &public_key));
+        cr_assert(!rt_key_pair_generate(&private_key, &public_key));
         rt_base64_encode_url(RT_BYTES(public_key.data + MODULUS_AT, MODULUS_SIZE), &modulus);
         rt_buf_fini(&public_key);
     }

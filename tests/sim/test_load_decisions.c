@@ -185,7 +185,7 @@ static void move_carry_out(struct model *model, struct broker_load_move *move) {
     if (model->now_s < SHIFTING_S && below(model, 20) == 0) {
         struct broker *to = &model->brokers[broker_of(model, move->to)];
         if (model->now_s < to->new_until_s) to->new_until_s = model->now_s + RETRY_S + SPREADING_S;
-        return broker_load_not_moved(move->bundle, move->from, move->to, now_ns(model));
+        return broker_load_move_failed(move->bundle, move->from, move->to, now_ns(model));
     }
     cr_assert_eq(broker_of(model, move->from), bundle->owner, "seed %llu: %s is elsewhere",
                  model->seed, bundle->name);

@@ -45,8 +45,8 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     memset(world.name, 'x', sizeof(world.name) - 1);
     world.notices[0] = (struct txn_notice){.topic = world.name, .done = told};
     world.notices[1] = (struct txn_notice){.topic = "t0", .done = told};
-    txn_participants_tell(world.participants, &world.notices[0]);
-    txn_participants_tell(world.participants, &world.notices[1]);
+    txn_participants_notify(world.participants, &world.notices[0]);
+    txn_participants_notify(world.participants, &world.notices[1]);
 }
 
 Test(transaction_remote, a_topic_whose_name_is_too_long_has_nothing_to_end) {
@@ -58,7 +58,7 @@ Test(transaction_remote, a_topic_whose_name_is_too_long_has_nothing_to_end) {
     rt_sim_run_for(world.brokers.sim, 2 * RT_NS_PER_S);
     cr_expect(!rt_sim_failed(world.brokers.sim), "%s", rt_sim_failure(world.brokers.sim));
     cr_expect_eq(world.done, 1);
-    cr_expect_not_null(txn_notice_trouble(&world.notices[1]));
+    cr_expect_not_null(txn_notice_last_error(&world.notices[1]));
     rt_sim_free(world.brokers.sim);
 }
 
@@ -81,7 +81,7 @@ static void on_confirmed(struct txn_notice *notice) {
 static void end_send(struct rt_timer *timer) {
     (void)timer;
     world.notices[0] = (struct txn_notice){.topic = "t0", .done = on_confirmed};
-    txn_participants_tell(world.participants, &world.notices[0]);
+    txn_participants_notify(world.participants, &world.notices[0]);
 }
 
 static void boot_with_two_ends(struct rt_sim_program *program, struct rt_machine *machine) {

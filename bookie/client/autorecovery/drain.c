@@ -88,7 +88,7 @@ struct drain_isolation {
     const char *groups, *secondary;
 };
 
-static void isolation_note(struct drain *drain, const struct proto_ledger_metadata *metadata) {
+static void isolation_record(struct drain *drain, const struct proto_ledger_metadata *metadata) {
     for (size_t i = 0; i < metadata->custom_count; i++) {
         const struct proto_ledger_custom *custom = &metadata->custom[i];
         struct drain_isolation *known = drain->isolations;
@@ -110,8 +110,9 @@ static void isolation_note(struct drain *drain, const struct proto_ledger_metada
 
 // Returns whether the isolation groups leave enough of `bookies` usable, by the rule with which
 // ledger_place.c excludes bookies.
-static bool isolation_has_room(const struct drain *drain, const struct drain_isolation *isolation,
-                               const struct placement_bookie *bookies, size_t count) {
+static bool isolation_has_capacity(const struct drain *drain,
+                                   const struct drain_isolation *isolation,
+                                   const struct placement_bookie *bookies, size_t count) {
     struct ledger_topology *topology = &drain->access->racks.topology;
     size_t usable = 0;
     for (size_t i = 0; i < count; i++) {
@@ -130,8 +131,8 @@ static bool isolations_fit(struct drain *drain, const struct placement_bookie *w
                            size_t with_count, const struct placement_bookie *without,
                            size_t count) {
     for (const struct drain_isolation *one = drain->isolations; one; one = one->next) {
-        if (!one->groups || isolation_has_room(drain, one, without, count) ||
-            !isolation_has_room(drain, one, with, with_count))
+        if (!one->groups || isolation_has_capacity(drain, one, without, count) ||
+            !isolation_has_capacity(drain, one, with, with_count))
             continue;
         rt_why_write(&drain->why,
                      "too few writable bookies would remain for the isolation groups '%s', and "
@@ -216,7 +217,7 @@ static void ledger_found(struct ledger_scan *scan, int64_t ledger,
         metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return;
     drain->is_used[metadata->ensemble_size][metadata->write_quorum] = true;
-    isolation_note(drain, metadata);
+    isolation_record(drain, metadata);
 }
 
 static bool is_read_only(const struct drain *drain) {
@@ -227,7 +228,7 @@ static bool is_read_only(const struct drain *drain) {
 
 // Derives the drain's state from the count. The bookie counts as drained only if it was read-only
 // before the count began; otherwise it may have received a ledger that was not counted.
-static void status_end(struct drain *drain) {
+static void status_decide(struct drain *drain) {
     drain->is_read_only = drain->was_read_only && is_read_only(drain);
     drain->state = !drain->is_drained                       ? DRAIN_NONE
                    : drain->ledgers || !drain->is_read_only ? DRAIN_DRAINING
@@ -239,7 +240,7 @@ static void status_end(struct drain *drain) {
     rt_timer_after(&drain->again, pause_ns);
 }
 
-static void counted(struct ledger_scan *scan, rt_err err) {
+static void on_scan_done(struct ledger_scan *scan, rt_err err) {
     struct drain *drain = rt_container_of(scan, struct drain, scan);
     if (err || scan->unread) {
         rt_why_write(&drain->why, "the metadata of %s cannot be read",
@@ -247,7 +248,7 @@ static void counted(struct ledger_scan *scan, rt_err err) {
         return drain_end(drain, err ? err : RT_EIO);
     }
     if (drain->is_drained || drain->action == DRAIN_STATUS || drain->has_started)
-        return status_end(drain);
+        return status_decide(drain);
     if (!bookie_registry_find(drain->access->registry, rt_bytes_of(drain->bookie))) {
         rt_why_write(
             &drain->why,
@@ -287,7 +288,7 @@ static void record_read(struct drain *drain) {
                      NULL, record_was_read);
 }
 
-static void again_fire(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     struct drain *drain = rt_container_of(timer, struct drain, again);
     struct ledger_topology *topology = &drain->access->racks.topology;
     if (bookie_registry_is_ready(drain->access->registry) && topology->is_ready(topology))
@@ -297,8 +298,8 @@ static void again_fire(struct rt_timer *timer) {
 
 void drain_start(struct drain *drain) {
     drain->scan.found = ledger_found;
-    drain->scan.done = counted;
+    drain->scan.done = on_scan_done;
     rt_buf_print(&drain->path, "%s" PROTO_DRAINS_PATH, drain->access->root);
-    rt_timer_init(&drain->again, drain->access->loop, again_fire, "drain");
+    rt_timer_init(&drain->again, drain->access->loop, retry_fire, "drain");
     rt_timer_after(&drain->again, 0);
 }

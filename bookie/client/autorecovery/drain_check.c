@@ -35,7 +35,7 @@ static bool may_continue(const struct drain_check *check) {
     return !check->closed && check->settings->is_enabled && check->record.size && check->has_lock;
 }
 
-bool drain_check_has(const struct drain_check *check, struct rt_bytes bookie) {
+bool drain_check_is_leaving(const struct drain_check *check, struct rt_bytes bookie) {
     const struct bookie_registration *found = bookie_registry_find(check->access->registry, bookie);
     return proto_drains_have(check->record, bookie) && (!found || found->read_only);
 }
@@ -82,14 +82,14 @@ static void ledger_found(struct ledger_scan *scan, int64_t ledger,
     for (size_t i = 0; i < places; i++) {
         struct rt_bytes bookie =
             metadata->segments[i / metadata->ensemble_size].bookies[i % metadata->ensemble_size];
-        if (!drain_check_has(check, bookie)) continue;
+        if (!drain_check_is_leaving(check, bookie)) continue;
         check->left++;
         if (check->found_count < DRAIN_CHECK_MARKS) check->found[check->found_count++] = ledger;
         return;
     }
 }
 
-static void searched(struct ledger_scan *scan, rt_err err) {
+static void on_scan_done(struct ledger_scan *scan, rt_err err) {
     struct drain_check *check = rt_container_of(scan, struct drain_check, scan);
     // An error or an unread ledger is no proof that all replicas have moved.
     check->left += err || scan->unread;
@@ -105,7 +105,7 @@ static void search(struct drain_check *check) {
     ledger_scan_start(&check->scan, check->access->store);
 }
 
-static void locked(struct meta_record_op *op, rt_err err) {
+static void on_lock_result(struct meta_record_op *op, rt_err err) {
     struct drain_check *check = rt_container_of(op, struct drain_check, lock);
     check->has_lock = !err;
     if (!may_continue(check)) return search_end(check, INTERVAL_MIN_MS * RT_NS_PER_MS);
@@ -120,7 +120,7 @@ static void maybe_search(struct drain_check *check) {
     if (check->has_lock) return search(check);
     meta_record_create_ephemeral(check->access->records, &check->lock,
                                  path_print(check, "/underreplication/drainlock"),
-                                 RT_BYTES(NULL, 0), locked);
+                                 RT_BYTES(NULL, 0), on_lock_result);
 }
 
 // THE RECORD
@@ -129,11 +129,11 @@ static unsigned leaving_count(const struct drain_check *check) {
     struct rt_bytes rest = check->record;
     unsigned count = 0;
     for (struct rt_bytes id; (id = proto_drains_next(&rest)).size;)
-        count += drain_check_has(check, id);
+        count += drain_check_is_leaving(check, id);
     return count;
 }
 
-static void record_read(struct meta_record_op *op, rt_err err) {
+static void on_record_read(struct meta_record_op *op, rt_err err) {
     struct drain_check *check = rt_container_of(op, struct drain_check, op);
     check->is_reading = false;
     if (check->closed) return maybe_closed(check);
@@ -149,7 +149,7 @@ static void record_read(struct meta_record_op *op, rt_err err) {
     maybe_search(check);
 }
 
-static void tick(struct rt_timer *timer) {
+static void poll_fire(struct rt_timer *timer) {
     struct drain_check *check = rt_container_of(timer, struct drain_check, tick);
     struct rt_arena *arena = &check->arenas[1 - check->arena];
     if (!check->settings->is_allowed || !bookie_registry_is_ready(check->access->registry))
@@ -157,17 +157,18 @@ static void tick(struct rt_timer *timer) {
     check->is_reading = true;
     rt_arena_clear(arena);
     meta_record_read(check->access->records, &check->op, path_print(check, PROTO_DRAINS_PATH),
-                     arena, NULL, record_read);
+                     arena, NULL, on_record_read);
 }
 
 // OPENING AND CLOSING
 
 void drain_check_open(struct drain_check *check, struct ledger_access *access,
                       const struct recovery_settings *settings) {
-    *check = (struct drain_check){
-        .access = access, .settings = settings, .scan = {.found = ledger_found, .done = searched}};
+    *check = (struct drain_check){.access = access,
+                                  .settings = settings,
+                                  .scan = {.found = ledger_found, .done = on_scan_done}};
     mark_pool_open(&check->marks, access);
-    rt_timer_init(&check->tick, access->loop, tick, "autorecovery.drain_check");
+    rt_timer_init(&check->tick, access->loop, poll_fire, "autorecovery.drain_check");
     rt_timer_after(&check->tick, 0);
 }
 

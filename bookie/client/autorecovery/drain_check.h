@@ -47,7 +47,7 @@ void drain_check_open(struct drain_check *check, struct ledger_access *access,
                       const struct recovery_settings *settings);
 // True if the replicas of this bookie have to move: an operator drains it, and it is read-only or
 // does not run.
-bool drain_check_has(const struct drain_check *check, struct rt_bytes bookie);
+bool drain_check_is_leaving(const struct drain_check *check, struct rt_bytes bookie);
 void drain_check_session_changed(struct drain_check *check);  // from the access's `session`
 void drain_check_close(struct drain_check *check, struct rt_task *closed);
 

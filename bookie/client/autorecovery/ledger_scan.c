@@ -7,14 +7,14 @@ static void scan_end(struct ledger_scan *scan, rt_err err) {
     scan->done(scan, scan->is_stopped ? RT_ECANCELED : err);
 }
 
-static void was_read(struct ledger_store_op *op, rt_err err);
+static void on_metadata_read(struct ledger_store_op *op, rt_err err);
 
 static void read_next(struct ledger_scan *scan, struct ledger_scan_read *read) {
     if (scan->at == scan->count || scan->is_stopped) return;
     scan->busy++;
     rt_arena_clear(&read->arena);
     read->ledger = scan->ids[scan->at++];
-    ledger_store_read(scan->store, &read->op, read->ledger, &read->arena, NULL, was_read);
+    ledger_store_read(scan->store, &read->op, read->ledger, &read->arena, NULL, on_metadata_read);
 }
 
 // Lists the next page, or ends the scan, once all reads of the current page have ended.
@@ -24,7 +24,7 @@ static void page_continue(struct ledger_scan *scan) {
     page_list(scan, scan->ids[scan->count - 1]);
 }
 
-static void was_read(struct ledger_store_op *op, rt_err err) {
+static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     struct ledger_scan_read *read = rt_container_of(op, struct ledger_scan_read, op);
     struct ledger_scan *scan = read->scan;
     scan->busy--;

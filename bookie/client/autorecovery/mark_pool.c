@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-static void next_run(struct rt_task *task) {
+static void continuation_call(struct rt_task *task) {
     struct mark_pool *pool = rt_container_of(task, struct mark_pool, task);
     mark_pool_fn *next = pool->next;
     pool->next = NULL;
@@ -10,24 +10,24 @@ static void next_run(struct rt_task *task) {
     next(pool);
 }
 
-static void maybe_next(struct mark_pool *pool) {
+static void maybe_continue(struct mark_pool *pool) {
     if (!pool->next || pool->busy >= (pool->waits_for_all ? 1 : MARK_POOL_SIZE)) return;
     if (!pool->is_due) rt_defer(pool->loop, &pool->task);
     pool->is_due = true;
 }
 
-static void marked(struct mark_op *op, rt_err err) {
+static void on_mark_done(struct mark_op *op, rt_err err) {
     struct mark_pool_slot *slot = rt_container_of(op, struct mark_pool_slot, op);
     slot->pool->failures += err != RT_OK;
     slot->pool->busy--;
     slot->is_busy = false;
-    maybe_next(slot->pool);
+    maybe_continue(slot->pool);
 }
 
 static void mark_was_read(struct mark_op *op, rt_err err) {
     struct mark_pool_slot *slot = rt_container_of(op, struct mark_pool_slot, op);
-    if (err != RT_ENOTFOUND) return marked(op, err);
-    mark_add(op, slot->ledger, rt_buf_bytes(&slot->bookie), marked);
+    if (err != RT_ENOTFOUND) return on_mark_done(op, err);
+    mark_add(op, slot->ledger, rt_buf_bytes(&slot->bookie), on_mark_done);
 }
 
 void mark_pool_add(struct mark_pool *pool, int64_t ledger, struct rt_bytes bookie,
@@ -43,22 +43,22 @@ void mark_pool_add(struct mark_pool *pool, int64_t ledger, struct rt_bytes booki
     pool->next = next;
     pool->waits_for_all = false;
     if (bookie.size)
-        mark_add(&slot->op, ledger, rt_buf_bytes(&slot->bookie), marked);
+        mark_add(&slot->op, ledger, rt_buf_bytes(&slot->bookie), on_mark_done);
     else
         mark_read(&slot->op, ledger, mark_was_read);
-    maybe_next(pool);
+    maybe_continue(pool);
 }
 
 void mark_pool_flush(struct mark_pool *pool, mark_pool_fn *next) {
     assert(!pool->next);
     pool->next = next;
     pool->waits_for_all = true;
-    maybe_next(pool);
+    maybe_continue(pool);
 }
 
 void mark_pool_open(struct mark_pool *pool, struct ledger_access *access) {
     *pool = (struct mark_pool){.loop = access->loop};
-    rt_task_init(&pool->task, next_run, "autorecovery.marks");
+    rt_task_init(&pool->task, continuation_call, "autorecovery.marks");
     for (unsigned i = 0; i < MARK_POOL_SIZE; i++) {
         pool->slots[i].pool = pool;
         mark_op_init(&pool->slots[i].op, access->records, access->root);

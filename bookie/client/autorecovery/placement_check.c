@@ -77,7 +77,7 @@ static void all_marked(struct mark_pool *pool) {
 
 // ONE LEDGER
 
-static void marked(struct mark_pool *pool) {
+static void on_mark_queued(struct mark_pool *pool) {
     struct placement_check *check = rt_container_of(pool, struct placement_check, marks);
     if (!may_continue(check)) return check_end(check, NOT_READY_MS);
     check->marked++;
@@ -104,7 +104,7 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
     }
     check->ledgers += !is_spread;
     if (!can_move || !check->options.repairs) return ledger_next(check);
-    mark_pool_add(&check->marks, check->ids[check->id_at - 1], RT_BYTES(NULL, 0), marked);
+    mark_pool_add(&check->marks, check->ids[check->id_at - 1], RT_BYTES(NULL, 0), on_mark_queued);
 }
 
 static void ledger_next(struct placement_check *check) {
@@ -135,7 +135,7 @@ static void page_list(struct placement_check *check, int64_t after) {
 
 // START
 
-static void time_read(struct meta_record_op *op, rt_err err) {
+static void on_last_time_read(struct meta_record_op *op, rt_err err) {
     struct placement_check *check = rt_container_of(op, struct placement_check, record);
     if ((err && err != RT_ENOTFOUND) || !may_continue(check)) return check_end(check, NOT_READY_MS);
     int64_t time_ms = err ? 0 : proto_rack_check_decode(op->data).time_ms;
@@ -148,7 +148,7 @@ static void time_read(struct meta_record_op *op, rt_err err) {
     page_list(check, -1);
 }
 
-static void check_due(struct rt_timer *timer) {
+static void check_fire(struct rt_timer *timer) {
     struct placement_check *check = rt_container_of(timer, struct placement_check, due);
     struct ledger_topology *topology = &check->access->racks.topology;
     if (!may_continue(check) || !bookie_registry_is_ready(check->access->registry) ||
@@ -157,7 +157,7 @@ static void check_due(struct rt_timer *timer) {
     check->is_checking = true;
     rt_arena_clear(&check->arena);
     meta_record_read(check->access->records, &check->record, rt_buf_bytes(&check->record_path),
-                     &check->arena, NULL, time_read);
+                     &check->arena, NULL, on_last_time_read);
 }
 
 void placement_check_open(struct placement_check *check, struct ledger_access *access,
@@ -166,7 +166,7 @@ void placement_check_open(struct placement_check *check, struct ledger_access *a
     *check = (struct placement_check){.access = access, .auditor = auditor, .options = *options};
     mark_pool_open(&check->marks, access);
     rt_buf_print(&check->record_path, "%s" PROTO_RACK_CHECK_PATH, access->root);
-    rt_timer_init(&check->due, access->loop, check_due, "autorecovery.placement_check");
+    rt_timer_init(&check->due, access->loop, check_fire, "autorecovery.placement_check");
     if (options->interval_ms) rt_timer_after(&check->due, 0);
 }
 

@@ -49,7 +49,7 @@ static uint64_t slots_unskipped(const struct ledger_repair *repair, size_t segme
 
 // AN OPEN LEDGER
 
-static void recovered(struct ledger_open *open, rt_err err) {
+static void on_recovered(struct ledger_open *open, rt_err err) {
     struct ledger_repair *repair = rt_container_of(open, struct ledger_repair, open);
     if (err) return repair_fail(repair, err, open->why.text);
     ledger_free(open->ledger);
@@ -79,7 +79,7 @@ static void open_ledger_recover(struct ledger_repair *repair, uint64_t lacking) 
                 "recovering an open ledger whose bookie is lost or drained ledger=%lld",
                 (long long)repair->ledger);
     ledger_recover_without(repair->access->ledgers, &repair->open, repair->ledger,
-                           metadata->password, forgetful, count, recovered);
+                           metadata->password, forgetful, count, on_recovered);
 }
 
 // COPYING A SEGMENT
@@ -174,7 +174,7 @@ static void gaps_confirmed(struct ledger_store_op *op, rt_err err) {
     metadata_write(repair);
 }
 
-static void copied(struct segment_copy *copy, rt_err err) {
+static void on_copy_done(struct segment_copy *copy, rt_err err) {
     struct ledger_repair *repair = rt_container_of(copy, struct ledger_repair, copy);
     repair->stats->entries += copy->entries;
     repair->stats->bytes += copy->bytes;
@@ -203,7 +203,7 @@ static uint64_t slots_registered(const struct ledger_repair *repair, size_t segm
     return registered;
 }
 
-static bool has_room_for_gaps(const struct proto_ledger_metadata *metadata,
+static bool gaps_fit_metadata(const struct proto_ledger_metadata *metadata,
                               struct rt_bytes target) {
     size_t longest = target.size;
     for (size_t i = 0; i < metadata->segment_count * metadata->ensemble_size; i++) {
@@ -229,7 +229,7 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
                            "entries that were copied to bookies are missing again");
     // Copies past gaps only if the metadata can hold their segments. Otherwise each attempt would
     // copy the entries after a gap in vain.
-    bool may_divide = has_room_for_gaps(metadata, target);
+    bool may_divide = gaps_fit_metadata(metadata, target);
     repair->segment = segment;
     *copy =
         (struct segment_copy){.bookies = repair->access->bookies,
@@ -245,7 +245,7 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
                               .target = target,
                               .pace = repair->pace,
                               .gaps = may_divide ? &repair->gaps : NULL,
-                              .done = copied};
+                              .done = on_copy_done};
     proto_ledger_keys_of(&copy->keys, metadata);
     segment_copy_start(copy, repair->access->loop);
 }
@@ -303,7 +303,7 @@ static uint64_t slots_drained(const struct ledger_repair *repair, size_t segment
     const struct proto_ledger_metadata *metadata = repair->metadata;
     uint64_t drained = 0;
     for (unsigned i = 0; i < metadata->ensemble_size && repair->drains; i++)
-        if (drain_check_has(repair->drains, metadata->segments[segment].bookies[i]))
+        if (drain_check_is_leaving(repair->drains, metadata->segments[segment].bookies[i]))
             drained |= ledger_slot_bit(i);
     return drained;
 }

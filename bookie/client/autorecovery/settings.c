@@ -53,7 +53,7 @@ static void delay_store(struct recovery_settings *settings, uint64_t delay_ms, b
     rt_buf_fini(&text);
 }
 
-static void delay_read(struct meta_record_op *op, rt_err err) {
+static void on_delay_read(struct meta_record_op *op, rt_err err) {
     struct recovery_settings *settings = rt_container_of(op, struct recovery_settings, op);
     uint64_t before_ms = settings->lost_delay_ms;
     if (settings->closed) return round_end(settings);
@@ -84,7 +84,7 @@ static void delay_read(struct meta_record_op *op, rt_err err) {
 
 // WHETHER AUTO-RECOVERY IS DISABLED
 
-static void disable_read(struct meta_record_op *op, rt_err err) {
+static void on_disable_flag_read(struct meta_record_op *op, rt_err err) {
     struct recovery_settings *settings = rt_container_of(op, struct recovery_settings, op);
     struct rt_buf path = {0};
     if (settings->closed || (err && err != RT_ENOTFOUND)) return round_end(settings);
@@ -98,7 +98,7 @@ static void disable_read(struct meta_record_op *op, rt_err err) {
     rt_arena_clear(&settings->arena);
     meta_record_read(settings->access->records, op,
                      path_print(settings, &path, "lostBookieRecoveryDelay"), &settings->arena, NULL,
-                     delay_read);
+                     on_delay_read);
     rt_buf_fini(&path);
 }
 
@@ -111,7 +111,8 @@ static void round_begin(struct rt_timer *timer) {
     settings->is_busy = true;
     rt_arena_clear(&settings->arena);
     meta_record_read(settings->access->records, &settings->op,
-                     path_print(settings, &path, "disable"), &settings->arena, NULL, disable_read);
+                     path_print(settings, &path, "disable"), &settings->arena, NULL,
+                     on_disable_flag_read);
     rt_buf_fini(&path);
 }
 

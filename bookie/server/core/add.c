@@ -211,7 +211,7 @@ void bookie_add_run(struct bookie_call *call) {
     }
     call->state = CALL_PARKED;
     rt_list_push_back(parked, &call->link);
-    bookie_core_see_congestion(core);
+    bookie_core_update_congestion(core);
 }
 
 static void parked_retry(struct rt_list *parked) {

@@ -252,7 +252,7 @@ static bool has_own_record(const struct bookie_call *call) {
 static void append_accepted(struct bookie_call *call) {
     call->state = CALL_APPENDING;
     chain_join(call);
-    bookie_call_let_frame_go(call);  // journal and write cache have copies
+    bookie_call_release_frame(call);  // journal and write cache have copies
 }
 
 // Returns false if the journal has no room; the call has to wait.
@@ -279,7 +279,7 @@ void bookie_append_start(struct bookie_call *call) {
     if (rt_list_is_empty(waiting) && append_try(call)) return;
     bookie_call_keep(call);
     rt_list_push_back(waiting, &call->link);
-    bookie_core_see_congestion(core);
+    bookie_core_update_congestion(core);
 }
 
 struct rt_slice bookie_append_shared(struct bookie_call *call) {

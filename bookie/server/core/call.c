@@ -32,7 +32,7 @@ bool bookie_call_try_keep(struct bookie_call *call) {
     return true;
 }
 
-void bookie_call_let_frame_go(struct bookie_call *call) {
+void bookie_call_release_frame(struct bookie_call *call) {
     if (!call->holds_frame) return;
     call->core->stats.parked_bytes -= frame_charge(call);
     call->core->stats.parked--;
@@ -80,7 +80,7 @@ void bookie_call_finish(struct bookie_call *call, enum proto_bk_code code) {
     if (call->is_counted) core->stats.adds_in_progress--;
     call->is_counted = false;
     if (code != PROTO_BK_OK) bodies_drop(call);
-    bookie_call_let_frame_go(call);
+    bookie_call_release_frame(call);
     if (call->ledger) bookie_ledger_release(core->options.store, call->ledger);
     call->ledger = NULL;
     call->response.code = code;
@@ -105,7 +105,7 @@ void bookie_core_run_later(struct bookie_core *core) {
 // Updates whether the bookie is congested. A read-only bookie does not count calls that wait for a
 // journal, or a journal on a full disk would block reads too. Adds are refused in that state, so
 // few calls wait.
-void bookie_core_see_congestion(struct bookie_core *core) {
+void bookie_core_update_congestion(struct bookie_core *core) {
     bool is_congested = !rt_list_is_empty(&core->parked);
     for (unsigned i = 0; i < core->options.journal_count && !core->read_only; i++)
         is_congested |= !rt_list_is_empty(&core->journals[i].appends);

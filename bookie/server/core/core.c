@@ -172,7 +172,7 @@ static void task_run(struct rt_task *task) {
     bookie_append_pump(core);
     bookie_add_pump(core);
     bookie_read_pump(core);
-    bookie_core_see_congestion(core);
+    bookie_core_update_congestion(core);
     core->under_way--;
     bookie_core_maybe_closed(core);
 }

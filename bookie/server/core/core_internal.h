@@ -103,10 +103,10 @@ void bookie_call_finish(struct bookie_call *call, enum proto_bk_code code);
 [[nodiscard]]
 bool bookie_call_try_keep(struct bookie_call *call);
 void bookie_call_keep(struct bookie_call *call);
-void bookie_call_let_frame_go(struct bookie_call *call);
+void bookie_call_release_frame(struct bookie_call *call);
 void bookie_core_run_later(struct bookie_core *core);
 void bookie_core_maybe_closed(struct bookie_core *core);
-void bookie_core_see_congestion(struct bookie_core *core);
+void bookie_core_update_congestion(struct bookie_core *core);
 
 // core_ledger.c
 bool bookie_key_fits(const struct bookie_ledger *ledger, struct rt_bytes key);
@@ -116,8 +116,9 @@ bool bookie_key_is_new(const struct bookie_ledger *ledger, struct rt_bytes key);
 // key was stored and needs a journal record.
 bool bookie_key_adopt(struct bookie_core *core, struct bookie_ledger *ledger, struct rt_bytes key,
                       bool is_new);
-struct core_ledger *bookie_ledger_state(struct bookie_ledger *ledger);
-void bookie_ledger_settle(struct bookie_ledger *ledger);  // frees the state if no call needs it
+struct core_ledger *bookie_ledger_state_ensure(struct bookie_ledger *ledger);
+void bookie_ledger_free_idle_state(
+    struct bookie_ledger *ledger);                        // frees the state if no call needs it
 int64_t bookie_explicit_lac_of(struct rt_bytes body);     // -1 if the body is too short
 int64_t bookie_lac_known(const struct bookie_ledger *ledger);
 bool bookie_lac_set(struct bookie_core *core, struct bookie_ledger *ledger, struct rt_bytes body);

@@ -65,7 +65,7 @@ bool bookie_lac_set(struct bookie_core *core, struct bookie_ledger *ledger, stru
 
 // CALLS THAT WAIT FOR A LEDGER
 
-struct core_ledger *bookie_ledger_state(struct bookie_ledger *ledger) {
+struct core_ledger *bookie_ledger_state_ensure(struct bookie_ledger *ledger) {
     if (ledger->user) return ledger->user;
     struct core_ledger *state = RT_NEW(struct core_ledger);
     rt_list_init(&state->fences);
@@ -74,7 +74,7 @@ struct core_ledger *bookie_ledger_state(struct bookie_ledger *ledger) {
     return state;
 }
 
-void bookie_ledger_settle(struct bookie_ledger *ledger) {
+void bookie_ledger_free_idle_state(struct bookie_ledger *ledger) {
     struct core_ledger *state = ledger->user;
     if (!state || state->fence_writes || !rt_list_is_empty(&state->fences) ||
         !rt_list_is_empty(&state->polls))
@@ -90,7 +90,7 @@ void bookie_call_wake(struct bookie_call *call) {
         rt_timer_cancel(&call->timer);
         rt_list_remove(&call->poll_link);
         rt_list_remove(&call->link);
-        bookie_ledger_settle(call->ledger);
+        bookie_ledger_free_idle_state(call->ledger);
     }
     rt_list_remove(&call->link);
     call->state = CALL_WOKEN;
@@ -118,6 +118,6 @@ void bookie_polls_wake(struct bookie_core *core, struct bookie_ledger *ledger, b
         if (is_news || all)
             bookie_call_wake(call);
         else
-            rt_list_push_back(&bookie_ledger_state(ledger)->polls, &call->link);
+            rt_list_push_back(&bookie_ledger_state_ensure(ledger)->polls, &call->link);
     }
 }

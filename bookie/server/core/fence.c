@@ -15,7 +15,7 @@
 void bookie_fence_begin(struct bookie_core *core, struct bookie_ledger *ledger) {
     ledger->fenced = true;
     bookie_ledger_changed(core->options.store, ledger);
-    bookie_ledger_state(ledger)->fence_writes++;
+    bookie_ledger_state_ensure(ledger)->fence_writes++;
 }
 
 static void fence_set(struct bookie_call *call) {
@@ -69,7 +69,7 @@ void bookie_fence_end(struct bookie_ledger *ledger, struct bookie_call *call, bo
     assert(state && state->fence_writes);
     rt_list_init(&waiting);
     if (!--state->fence_writes) rt_list_splice(&waiting, &state->fences);
-    bookie_ledger_settle(ledger);
+    bookie_ledger_free_idle_state(ledger);
     if (call) read_continue(call, is_durable);
     while (!rt_list_is_empty(&waiting)) {
         struct rt_list *node = rt_list_pop_front(&waiting);

@@ -50,12 +50,12 @@ static uint64_t timeout_ns(const struct bookie_call *call) {
 
 static void poll_wait(struct bookie_call *call) {
     struct bookie_core *core = call->core;
-    struct core_ledger *state = bookie_ledger_state(call->ledger);
+    struct core_ledger *state = bookie_ledger_state_ensure(call->ledger);
     call->state = CALL_POLLING;
     rt_list_push_back(&state->polls, &call->link);
     rt_list_push_back(&core->polls, &call->poll_link);
     core->stats.long_polls++;
-    bookie_call_let_frame_go(call);
+    bookie_call_release_frame(call);
     rt_timer_init(&call->timer, core->loop, timed_out, "bookie.poll");
     rt_timer_after(&call->timer, timeout_ns(call));
 }

@@ -26,7 +26,7 @@ static void day_fini(struct bookie_recently_deleted *set, struct bookie_recently
 }
 
 // Drops sets that are at least eight days old, so that every id is kept for a full week.
-static void old_drop(struct bookie_recently_deleted *set, uint64_t today) {
+static void expired_days_drop(struct bookie_recently_deleted *set, uint64_t today) {
     for (unsigned i = 0; i < BOOKIE_RECENTLY_DELETED_DAYS; i++) {
         struct bookie_recently_deleted_day *day = &set->days[i];
         if (day->count && today - day->day >= BOOKIE_RECENTLY_DELETED_DAYS) day_fini(set, day);
@@ -54,7 +54,7 @@ void bookie_recently_deleted_add(struct bookie_recently_deleted *set, int64_t le
     uint64_t today = day_of(now_ns);
     struct bookie_recently_deleted_day *day = &set->days[today % BOOKIE_RECENTLY_DELETED_DAYS];
     assert(ledger >= 0);
-    old_drop(set, today);
+    expired_days_drop(set, today);
     day->day = today;
     if (4 * (day->count + 1) > 3 * day->capacity) day_grow(day);
     int64_t *slot = &day->slots[slot_of(day, ledger)];
@@ -67,7 +67,7 @@ void bookie_recently_deleted_add(struct bookie_recently_deleted *set, int64_t le
 bool bookie_recently_deleted_has(struct bookie_recently_deleted *set, int64_t ledger,
                                  uint64_t now_ns) {
     if (set->count == 0) return false;
-    old_drop(set, day_of(now_ns));
+    expired_days_drop(set, day_of(now_ns));
     for (unsigned i = 0; i < BOOKIE_RECENTLY_DELETED_DAYS; i++) {
         const struct bookie_recently_deleted_day *day = &set->days[i];
         if (day->count && day->slots[slot_of(day, ledger)] == ledger) return true;

@@ -49,7 +49,7 @@ struct bookie_loss_check {
     struct rt_why why;
 };
 
-static void go_on(struct bookie_loss_check *loss_check);
+static void walk_continue(struct bookie_loss_check *loss_check);
 
 // ENDING THE CHECK
 
@@ -98,12 +98,12 @@ static void item_end(struct loss_check_item *item) {
     if (loss_check->is_closing)
         maybe_ended(loss_check);
     else
-        go_on(loss_check);
+        walk_continue(loss_check);
 }
 
 // ONE LEDGER
 
-static void reported(struct bookie_loss_report *report, rt_err err) {
+static void on_report_done(struct bookie_loss_report *report, rt_err err) {
     struct loss_check_item *item = rt_container_of(report, struct loss_check_item, report);
     struct bookie_loss_check *loss_check = item->loss_check;
     bookie_ledger_release(loss_check->options.store, report->ledger);
@@ -127,18 +127,20 @@ static void report_queue(struct loss_check_item *item, struct bookie_ledger *led
     item->report = (struct bookie_loss_report){.options = &loss_check->options,
                                                .ledger = ledger,
                                                .metadata = &item->metadata,
-                                               .done = reported};
+                                               .done = on_report_done};
     rt_list_push_back(&loss_check->reports, &item->report.link);
     if (is_first) bookie_loss_report_start(&item->report);
 }
 
-static bool lacks_end(const struct loss_check_item *item, const struct bookie_ledger *ledger) {
+static bool lacks_last_entries(const struct loss_check_item *item,
+                               const struct bookie_ledger *ledger) {
     const struct proto_ledger_metadata *metadata = &item->metadata;
     return item->is_last && metadata->state == PROTO_LEDGER_CLOSED &&
            metadata->last_entry - metadata->ensemble_size >= ledger->last_entry;
 }
 
-static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_ledger *ledger) {
+static void on_acquired(struct bookie_ledger_op *acquire, rt_err err,
+                        struct bookie_ledger *ledger) {
     struct loss_check_item *item = rt_container_of(acquire, struct loss_check_item, acquire);
     struct bookie_loss_check *loss_check = item->loss_check;
     struct bookie_store *store = loss_check->options.store;
@@ -158,7 +160,7 @@ static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_l
     bool is_only = item->is_ours && item->metadata.write_quorum == 1;
     loss_check->ledgers += item->is_ours && !(is_only && loss_check->options.is_mild);
     loss_check->doubted += item->is_doubted;
-    if (is_only && (!loss_check->options.is_mild || lacks_end(item, ledger)))
+    if (is_only && (!loss_check->options.is_mild || lacks_last_entries(item, ledger)))
         return report_queue(item, ledger);
     bool may_be_final = is_only || loss_check->options.is_behind;
     if (may_be_final && item->is_last && item->metadata.state != PROTO_LEDGER_CLOSED)
@@ -167,8 +169,8 @@ static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_l
     item_end(item);
 }
 
-static bool is_named(const struct proto_ledger_metadata *metadata, size_t segment,
-                     struct rt_bytes bookie) {
+static bool is_in_ensemble(const struct proto_ledger_metadata *metadata, size_t segment,
+                           struct rt_bytes bookie) {
     for (uint32_t i = 0; i < metadata->ensemble_size; i++) {
         if (rt_bytes_equal(metadata->segments[segment].bookies[i], bookie)) return true;
     }
@@ -177,7 +179,7 @@ static bool is_named(const struct proto_ledger_metadata *metadata, size_t segmen
 
 // Returns whether the ledger's record may have to change. A ledger whose metadata cannot be decoded
 // is ignored, because no client can open it either.
-static bool judge(struct loss_check_item *item, struct rt_bytes data) {
+static bool ledger_classify(struct loss_check_item *item, struct rt_bytes data) {
     const struct proto_ledger_metadata *metadata = &item->metadata;
     struct rt_bytes own = rt_bytes_of(item->loss_check->options.bookie_id);
     data = rt_arena_copy(&item->arena, data);
@@ -186,9 +188,9 @@ static bool judge(struct loss_check_item *item, struct rt_bytes data) {
         return false;
     }
     for (size_t i = 0; i < metadata->segment_count; i++)
-        item->is_ours |= is_named(metadata, i, own);
+        item->is_ours |= is_in_ensemble(metadata, i, own);
     bool is_mild = item->loss_check->options.is_mild;
-    item->is_last = is_named(metadata, metadata->segment_count - 1, own);
+    item->is_last = is_in_ensemble(metadata, metadata->segment_count - 1, own);
     bool is_relied_on =
         item->is_last && metadata->state != PROTO_LEDGER_CLOSED && metadata->write_quorum > 1;
     item->is_fenced = (item->is_last && !is_mild) || metadata->state != PROTO_LEDGER_OPEN;
@@ -197,19 +199,20 @@ static bool judge(struct loss_check_item *item, struct rt_bytes data) {
     return item->is_ours || item->is_fenced;
 }
 
-static void metadata_got(struct meta_client_op *op, rt_err err,
-                         const struct proto_zk_reply *reply) {
+static void on_metadata_read(struct meta_client_op *op, rt_err err,
+                             const struct proto_zk_reply *reply) {
     struct loss_check_item *item = rt_container_of(op, struct loss_check_item, op);
     struct bookie_loss_check *loss_check = item->loss_check;
     bool is_gone = err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE;
     loss_check->is_broken |= err && !is_gone;
-    if (err || loss_check->is_closing || !judge(item, reply->body.data)) return item_end(item);
-    item->acquire.done = marked;
+    if (err || loss_check->is_closing || !ledger_classify(item, reply->body.data))
+        return item_end(item);
+    item->acquire.done = on_acquired;
     bookie_ledger_acquire(loss_check->options.store, &item->acquire, item->ledger);
 }
 
-static struct rt_bytes path_whole(const struct bookie_loss_check *loss_check,
-                                  char whole[PATH_SIZE]) {
+static struct rt_bytes full_path_print(const struct bookie_loss_check *loss_check,
+                                       char whole[PATH_SIZE]) {
     snprintf(whole, PATH_SIZE, "%.400s%s", loss_check->options.root, loss_check->path);
     return rt_bytes_of(whole);
 }
@@ -221,13 +224,14 @@ static void item_start(struct bookie_loss_check *loss_check, int64_t ledger) {
     while (item->is_used) item++;
     *item = (struct loss_check_item){.loss_check = loss_check, .is_used = true, .ledger = ledger};
     loss_check->pending++;
-    meta_client_get(loss_check->client, &item->op, path_whole(loss_check, whole), NULL,
-                    metadata_got);
+    meta_client_get(loss_check->client, &item->op, full_path_print(loss_check, whole), NULL,
+                    on_metadata_read);
 }
 
 // WALKING THE TREE
 
-static void names_got(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_children_listed(struct meta_client_op *op, rt_err err,
+                               const struct proto_zk_reply *reply) {
     struct bookie_loss_check *loss_check = rt_container_of(op, struct bookie_loss_check, op);
     bool is_gone = err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE;
     loss_check->is_asking = false;
@@ -237,30 +241,31 @@ static void names_got(struct meta_client_op *op, rt_err err, const struct proto_
     if (!err)
         bookie_ledger_walk_enter(&loss_check->walk, loss_check->path, reply->body.names.items,
                                  reply->body.names.count);
-    go_on(loss_check);
+    walk_continue(loss_check);
 }
 
-static void names_ask(struct bookie_loss_check *loss_check) {
+static void children_list(struct bookie_loss_check *loss_check) {
     char whole[PATH_SIZE];
     loss_check->is_asking = true;
-    meta_client_children(loss_check->client, &loss_check->op, path_whole(loss_check, whole), NULL,
-                         names_got);
+    meta_client_children(loss_check->client, &loss_check->op, full_path_print(loss_check, whole),
+                         NULL, on_children_listed);
 }
 
 // The sync makes sure that the server knows the newest ledgers.
-static void synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_sync_done(struct meta_client_op *op, rt_err err,
+                         const struct proto_zk_reply *reply) {
     struct bookie_loss_check *loss_check = rt_container_of(op, struct bookie_loss_check, op);
     (void)reply;
     loss_check->is_asking = false;
     if (loss_check->is_closing) return;
     loss_check->is_broken = err != RT_OK;
     if (err)
-        go_on(loss_check);
+        walk_continue(loss_check);
     else
-        names_ask(loss_check);
+        children_list(loss_check);
 }
 
-static void begin(struct rt_timer *timer) {
+static void walk_start_fire(struct rt_timer *timer) {
     struct bookie_loss_check *loss_check = rt_container_of(timer, struct bookie_loss_check, again);
     if (loss_check->is_running) return;
     loss_check->is_running = loss_check->is_asking = true;
@@ -269,27 +274,27 @@ static void begin(struct rt_timer *timer) {
     loss_check->path[0] = '\0';
     bookie_ledger_walk_fini(&loss_check->walk);
     meta_client_sync(loss_check->client, &loss_check->op, rt_bytes_of(loss_check->options.root),
-                     synced);
+                     on_sync_done);
 }
 
-static void begin_again(struct bookie_loss_check *loss_check) {
+static void walk_retry(struct bookie_loss_check *loss_check) {
     if (loss_check->is_asking || loss_check->pending > 0) return;
     loss_check->is_running = false;
     rt_timer_retry(&loss_check->again, RT_RETRY_NORMAL);
 }
 
-static void go_on(struct bookie_loss_check *loss_check) {
+static void walk_continue(struct bookie_loss_check *loss_check) {
     while (!loss_check->is_broken && !loss_check->is_asking && !loss_check->is_walked &&
            loss_check->pending < TOGETHER) {
         int64_t ledger;
         switch (bookie_ledger_walk_next(&loss_check->walk, loss_check->path, &ledger)) {
         case BOOKIE_LEDGER_WALK_OVER: loss_check->is_walked = true; break;
-        case BOOKIE_LEDGER_WALK_NAMES: names_ask(loss_check); break;
+        case BOOKIE_LEDGER_WALK_NAMES: children_list(loss_check); break;
         case BOOKIE_LEDGER_WALK_LEDGER: item_start(loss_check, ledger); break;
         }
     }
     if (loss_check->is_broken)
-        begin_again(loss_check);
+        walk_retry(loss_check);
     else if (loss_check->is_walked && loss_check->pending == 0)
         finish(loss_check, RT_OK);
 }
@@ -318,7 +323,7 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
     self->options = *options;
     self->owner.name = "bookie.loss_check";
     rt_list_init(&self->reports);
-    rt_timer_init(&self->again, loop, begin, "bookie.loss_check");
+    rt_timer_init(&self->again, loop, walk_start_fire, "bookie.loss_check");
     const struct meta_client_options client = {.servers = options->servers,
                                                .security = options->security,
                                                .session_timeout_ms =

@@ -24,7 +24,7 @@ static void custom_print(const struct proto_ledger_metadata *metadata, const cha
 }
 
 // Appends what the ledger belongs to, and a NUL.
-static void text_end(const struct proto_ledger_metadata *metadata, struct rt_buf *text) {
+static void ledger_labels_end(const struct proto_ledger_metadata *metadata, struct rt_buf *text) {
     custom_print(metadata, "pulsar/managed-ledger", "topic", text);
     custom_print(metadata, "pulsar/compactedTopic", "compacted_topic", text);
     custom_print(metadata, "pulsar/cursor", "subscription", text);
@@ -37,7 +37,7 @@ void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
                                  const struct proto_ledger_metadata *metadata) {
     struct rt_buf text = {0};
     rt_buf_print(&text, "ledger=%" PRId64 " first=%" PRId64, ledger->id, ledger->last_entry + 1);
-    text_end(metadata, &text);
+    ledger_labels_end(metadata, &text);
     // Logged as info, because the log suppresses most of a series of similar warnings.
     rt_log_info("bookie", "this bookie lacks the later entries, if there were any %s",
                 (const char *)text.data);
@@ -53,7 +53,7 @@ static void range_report(const struct bookie_loss_report *report, int64_t first,
     struct rt_buf text = {0};
     rt_buf_print(&text, "%s ledger=%" PRId64 " first=%" PRId64, what, entries.ledger, first);
     if (is_certain) rt_buf_print(&text, " last=%" PRId64, last);
-    text_end(report->metadata, &text);
+    ledger_labels_end(report->metadata, &text);
     rt_log_error("bookie", "%s", (const char *)text.data);
     rt_damage_report_entries(report->options->damage, RT_DAMAGE_LOST, entries,
                              "%s: this bookie had the only replica", what);
@@ -63,7 +63,7 @@ static void range_report(const struct bookie_loss_report *report, int64_t first,
 
 // THE COMPARISON
 
-static bool is_own(const struct bookie_loss_report *report, int64_t entry) {
+static bool is_own_entry(const struct bookie_loss_report *report, int64_t entry) {
     const struct proto_ledger_metadata *metadata = report->metadata;
     const struct rt_bytes *bookies = proto_ledger_segment_of(metadata, entry)->bookies;
     return rt_bytes_equal(bookies[entry % metadata->ensemble_size],
@@ -75,7 +75,7 @@ static bool is_written_here(const struct bookie_loss_report *report) {
     int64_t first = metadata->segments[metadata->segment_count - 1].first_entry;
     for (uint32_t i = 0; metadata->state != PROTO_LEDGER_CLOSED && i < metadata->ensemble_size;
          i++) {
-        if (is_own(report, first + i)) return true;
+        if (is_own_entry(report, first + i)) return true;
     }
     return false;
 }
@@ -83,8 +83,8 @@ static bool is_written_here(const struct bookie_loss_report *report) {
 // Reports as lost the entries from `first` to `last` that this bookie should store. It has none of
 // them.
 static void gap_report(const struct bookie_loss_report *report, int64_t first, int64_t last) {
-    while (first <= last && !is_own(report, first)) first++;
-    while (first <= last && !is_own(report, last)) last--;
+    while (first <= last && !is_own_entry(report, first)) first++;
+    while (first <= last && !is_own_entry(report, last)) last--;
     if (first <= last) range_report(report, first, last);
 }
 
@@ -127,7 +127,7 @@ static void finish(struct bookie_loss_report *report, rt_err err, int64_t lac) {
 
 // Takes the LAC from the last entry. A read error is ignored here, because the upkeep finds and
 // reports it.
-static void last_read(struct bookie_read_op *op, rt_err err) {
+static void on_last_entry_read(struct bookie_read_op *op, rt_err err) {
     struct proto_entry_ids ids;
     bool has_lac = !err && !proto_entry_ids_read(rt_slice_bytes(op->body), &ids);
     if (!err) rt_slice_drop(&op->body);
@@ -135,7 +135,7 @@ static void last_read(struct bookie_read_op *op, rt_err err) {
            has_lac ? ids.lac : INT64_MAX);
 }
 
-static void listed(struct bookie_entries_op *op, rt_err err) {
+static void on_entries_read(struct bookie_entries_op *op, rt_err err) {
     struct bookie_loss_report *report = rt_container_of(op, struct bookie_loss_report, entries);
     int64_t last = proto_bk_entry_groups_last(&op->entries);
     if (err == RT_ETOOBIG || err == RT_ECORRUPT) {
@@ -146,12 +146,12 @@ static void listed(struct bookie_entries_op *op, rt_err err) {
         return report->done(report, RT_OK);
     }
     if (err || last < 0 || !is_written_here(report)) return finish(report, err, -1);
-    report->read =
-        (struct bookie_read_op){.ledger = report->ledger, .entry = last, .done = last_read};
+    report->read = (struct bookie_read_op){
+        .ledger = report->ledger, .entry = last, .done = on_last_entry_read};
     bookie_store_read(report->options->store, &report->read);
 }
 
 void bookie_loss_report_start(struct bookie_loss_report *report) {
-    report->entries = (struct bookie_entries_op){.ledger = report->ledger, .done = listed};
+    report->entries = (struct bookie_entries_op){.ledger = report->ledger, .done = on_entries_read};
     bookie_store_entries(report->options->store, &report->entries);
 }

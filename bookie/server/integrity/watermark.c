@@ -79,9 +79,9 @@ static void slots_read_now(struct rt_file *file, struct slots *slots) {
 }
 
 // Returns a reader of the numbers, which are zero if the file is lost.
-static struct rt_reader numbers_read_now(struct rt_machine *machine, const char *directory,
-                                         const char *name, struct slots *slots,
-                                         struct bookie_watermarks *watermarks) {
+static struct rt_reader watermark_read_now(struct rt_machine *machine, const char *directory,
+                                           const char *name, struct slots *slots,
+                                           struct bookie_watermarks *watermarks) {
     char path[PATH_SIZE];
     struct rt_file *file = NULL;
     rt_err err = RT_EIO;
@@ -103,12 +103,12 @@ void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_di
                                 const char *journal_dir, struct bookie_watermarks *watermarks) {
     struct slots slots;
     *watermarks = (struct bookie_watermarks){0};
-    struct rt_reader r = numbers_read_now(machine, index_dir, JOURNAL_NAME, &slots, watermarks);
+    struct rt_reader r = watermark_read_now(machine, index_dir, JOURNAL_NAME, &slots, watermarks);
     for (unsigned i = 0; i < BOOKIE_JOURNALS_MAX; i++) {
         watermarks->journals[i].segment = rt_read_be64(&r);
         watermarks->journals[i].offset = rt_read_be64(&r);
     }
-    r = numbers_read_now(machine, journal_dir, STORE_NAME, &slots, watermarks);
+    r = watermark_read_now(machine, journal_dir, STORE_NAME, &slots, watermarks);
     watermarks->store.owner = rt_read_be64(&r);
     watermarks->has_store = watermarks->store.owner != 0;
     watermarks->store.commit = rt_read_be64(&r);

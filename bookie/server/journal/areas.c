@@ -7,7 +7,7 @@
 
 static const uint64_t surplus_ns = RT_NS_PER_S;
 
-static uint8_t *begin_of(struct rt_slab *area) {
+static uint8_t *aligned_start_of(struct rt_slab *area) {
     return area->data + (0 - (uintptr_t)area->data) % RT_FILE_ALIGN;
 }
 
@@ -17,7 +17,7 @@ static size_t unused_count(const struct journal_areas *areas) {
     return count;
 }
 
-static void surplus_watch(struct journal_areas *areas) {
+static void unused_min_track(struct journal_areas *areas) {
     size_t unused = unused_count(areas);
     if (!rt_timer_is_armed(&areas->timer)) {
         areas->unused_min = unused;
@@ -36,7 +36,7 @@ static void surplus_free(struct rt_timer *timer) {
         areas->unused_min--;
         if (i == 0) areas->used = areas->area_bytes;  // the area that is first now may be full
     }
-    if (areas->count) surplus_watch(areas);
+    if (areas->count) unused_min_track(areas);
 }
 
 // Makes an unreferenced or a new area the first one. Returns false if there is neither.
@@ -62,8 +62,8 @@ struct journal_place bookie_journal_areas_place(struct journal_areas *areas, siz
                    size <= areas->area_bytes - areas->used;
     if (!goes_on && !area_open(areas)) return (struct journal_place){0};
     struct rt_slab *area = rt_slab_hold(areas->slabs[0]);
-    if (!goes_on) surplus_watch(areas);
-    return (struct journal_place){area, begin_of(area) + areas->used,
+    if (!goes_on) unused_min_track(areas);
+    return (struct journal_place){area, aligned_start_of(area) + areas->used,
                                   areas->area_bytes - areas->used};
 }
 

@@ -27,7 +27,7 @@ uint64_t bookie_group_wait_until(struct bookie_group_wait *wait, uint64_t now_ns
 
 // Suspends waiting after MISSES_MAX useless waits in a row. A short wait does not count: it tells
 // nothing about the producers.
-static void wait_judge(struct bookie_group_wait *wait, uint64_t now_ns) {
+static void wait_outcome_record(struct bookie_group_wait *wait, uint64_t now_ns) {
     uint64_t echo_ns = wait->held_ns + wait->interval_ns / ECHO_SHARE;
     if (wait->arrived_ns >= echo_ns) {
         wait->misses = 0;
@@ -37,9 +37,9 @@ static void wait_judge(struct bookie_group_wait *wait, uint64_t now_ns) {
     }
 }
 
-void bookie_group_wait_note_write(struct bookie_group_wait *wait, uint64_t now_ns) {
+void bookie_group_wait_record_write(struct bookie_group_wait *wait, uint64_t now_ns) {
     if (wait->skips) wait->skips--;
-    if (wait->held_ns) wait_judge(wait, now_ns);
+    if (wait->held_ns) wait_outcome_record(wait, now_ns);
     wait->held_ns = 0;
     wait->written_ns = now_ns;
 }

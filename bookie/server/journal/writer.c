@@ -312,7 +312,7 @@ static void write_begin(struct bookie_journal *journal, struct journal_batch *ba
     journal->parts[1] = zeroes_after(journal, padded_size(batch));
     journal->begun_ns = rt_loop_clock(journal->loop);
     rt_timer_cancel(&journal->group_timer);
-    bookie_group_wait_note_write(&journal->group_wait, rt_loop_now(journal->loop));
+    bookie_group_wait_record_write(&journal->group_wait, rt_loop_now(journal->loop));
     if (journal->wait_times && batch->since_ns)
         rt_histogram_record(journal->wait_times, journal->begun_ns - batch->since_ns);
     rt_file_write(&journal->op, journal->tail->file, journal->tail->end, journal->parts,

@@ -12,7 +12,7 @@ struct bookie_node *bookie_admin_node(const struct rt_http_request *request);
 // Replies with the value, in BookKeeper's layout, and releases it.
 void bookie_admin_reply(struct rt_http_request *request, json_t *json);
 // Replies with a JSON string.
-void bookie_admin_say(struct rt_http_request *request, const char *text);
+void bookie_admin_reply_string(struct rt_http_request *request, const char *text);
 // The port has no authentication. Therefore only requests from this computer may change anything,
 // unless the configuration allows it to all. If this returns false, the request was answered with
 // 403.

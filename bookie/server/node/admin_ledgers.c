@@ -266,9 +266,9 @@ static void ledger_deleted(struct meta_client_op *op, rt_err err,
     struct ledger_call *ledger_call = rt_container_of(op, struct ledger_call, op);
     (void)reply;
     if (ledger_call_failed(ledger_call, err)) return;
-    bookie_admin_say(ledger_call->request,
-                     rt_arena_print(rt_http_arena(ledger_call->request), "Deleted ledger: %" PRId64,
-                                    ledger_call->ledger));
+    bookie_admin_reply_string(ledger_call->request,
+                              rt_arena_print(rt_http_arena(ledger_call->request),
+                                             "Deleted ledger: %" PRId64, ledger_call->ledger));
 }
 
 void bookie_admin_delete_ledger(struct rt_http_request *request) {

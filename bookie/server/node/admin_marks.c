@@ -39,7 +39,7 @@ static void marks_end(struct marks *marks) {
     rt_buf_fini(&out);
 }
 
-static bool names(const struct proto_underreplicated *mark, const char *bookie) {
+static bool names_bookie(const struct proto_underreplicated *mark, const char *bookie) {
     for (size_t i = 0; i < mark->bookie_count; i++)
         if (rt_bytes_equal(mark->bookies[i], rt_bytes_of(bookie))) return true;
     return false;
@@ -64,13 +64,13 @@ static void mark_print(struct marks *marks, int64_t ledger,
 
 // Lists the ledger if its mark passes the filters. A ledger with a damaged mark is always listed,
 // because it may lack copies on any bookie.
-static void mark_take(struct marks *marks, int64_t ledger, struct rt_bytes data) {
+static void mark_process(struct marks *marks, int64_t ledger, struct rt_bytes data) {
     struct proto_underreplicated mark = {0};
     struct rt_arena arena = {0};
     bool is_damaged = proto_underreplicated_decode(data, &arena, &mark, NULL) != RT_OK;
     if (is_damaged) mark = (struct proto_underreplicated){0};
-    bool is_wanted = (!marks->missing || names(&mark, marks->missing)) &&
-                     (!marks->excluded || !names(&mark, marks->excluded));
+    bool is_wanted = (!marks->missing || names_bookie(&mark, marks->missing)) &&
+                     (!marks->excluded || !names_bookie(&mark, marks->excluded));
     if (is_damaged || is_wanted) mark_print(marks, ledger, &mark);
     rt_arena_fini(&arena);
 }
@@ -93,7 +93,8 @@ static void children_add(struct marks *marks, const char *below,
 }
 
 // A node that was deleted meanwhile is left out.
-static void node_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_node_read(struct meta_client_op *op, rt_err err,
+                         const struct proto_zk_reply *reply) {
     struct marks *marks = rt_container_of(op, struct marks, op);
     struct mark_node *node = marks->nodes;
     struct rt_buf out = marks->out;
@@ -103,7 +104,7 @@ static void node_read(struct meta_client_op *op, rt_err err, const struct proto_
     }
     marks->nodes = node->next;
     if (!err && node->ledger < 0) children_add(marks, node->below, &reply->body.names);
-    if (!err && node->ledger >= 0) mark_take(marks, node->ledger, reply->body.data);
+    if (!err && node->ledger >= 0) mark_process(marks, node->ledger, reply->body.data);
     node_next(marks);
 }
 
@@ -118,9 +119,9 @@ static void node_next(struct marks *marks) {
     }
     struct rt_bytes path = bookie_admin_path(marks->request, node->below);
     if (node->ledger < 0)
-        meta_client_children(client, &marks->op, path, NULL, node_read);
+        meta_client_children(client, &marks->op, path, NULL, on_node_read);
     else
-        meta_client_get(client, &marks->op, path, NULL, node_read);
+        meta_client_get(client, &marks->op, path, NULL, on_node_read);
 }
 
 void bookie_admin_list_marks(struct rt_http_request *request) {

@@ -54,7 +54,7 @@ static void node_created(struct meta_client_op *op, rt_err err,
         rt_http_reply_reason(call->request, 500, "the metadata of the cluster do not exist");
 }
 
-static void node_set(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_node_set(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     if (bookie_admin_is_refused(call->request, op, err)) return;
@@ -73,7 +73,7 @@ static void node_write(struct recovery_call *call) {
     struct meta_client *client = bookie_admin_metadata(call->request);
     if (client)
         meta_client_set(client, &call->op, bookie_admin_path(call->request, call->below),
-                        call->data, -1, node_set);
+                        call->data, -1, on_node_set);
 }
 
 // STATUS: auto-recovery is enabled unless the node `disable` exists
@@ -84,21 +84,22 @@ static void status_reply(struct recovery_call *call, bool is_enabled) {
     bookie_admin_reply(call->request, json);
 }
 
-static void status_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_status_read(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     if (!bookie_admin_is_refused(call->request, op, err)) status_reply(call, err != RT_OK);
 }
 
 void bookie_admin_recovery_status(struct rt_http_request *request) {
-    node_read(call_new(request, DISABLE_PATH), status_read);
+    node_read(call_new(request, DISABLE_PATH), on_status_read);
 }
 
-static void disabled(struct recovery_call *call) {
+static void on_disabled(struct recovery_call *call) {
     status_reply(call, false);
 }
 
-static void enabled(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_enabled(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     if (!bookie_admin_is_refused(call->request, op, err)) status_reply(call, true);
@@ -119,32 +120,33 @@ void bookie_admin_recovery_enable(struct rt_http_request *request) {
         return rt_http_reply_reason(request, 400, "the parameter enabled=true|false is missing");
     struct recovery_call *call = call_new(request, DISABLE_PATH);
     struct meta_client *client = bookie_admin_metadata(request);
-    call->written = disabled;
+    call->written = on_disabled;
     if (!client) return;
     if (wanted.value)
         meta_client_delete(client, &call->op, bookie_admin_path(request, DISABLE_PATH), -1,
-                           enabled);
+                           on_enabled);
     else
         node_write(call);
 }
 
 // THE DELAY AFTER LOSING A BOOKIE, in seconds. Writing the delay again requests an audit.
 
-static void delay_missing(struct recovery_call *call) {
+static void delay_missing_reply(struct recovery_call *call) {
     text_reply(call, 404, "lostBookieRecoveryDelay is not set: no auditor has run yet");
 }
 
-static void delay_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_delay_read(struct meta_client_op *op, rt_err err,
+                          const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     if (bookie_admin_is_refused(call->request, op, err)) return;
-    if (err) return delay_missing(call);
+    if (err) return delay_missing_reply(call);
     text_reply(call, 200,
                rt_arena_print(rt_http_arena(call->request), "lostBookieRecoveryDelay value: %.*s",
                               (int)reply->body.data.size, (const char *)reply->body.data.data));
 }
 
 void bookie_admin_lost_delay(struct rt_http_request *request) {
-    node_read(call_new(request, DELAY_PATH), delay_read);
+    node_read(call_new(request, DELAY_PATH), on_delay_read);
 }
 
 static void delay_written(struct recovery_call *call) {
@@ -168,8 +170,8 @@ void bookie_admin_lost_delay_set(struct rt_http_request *request) {
 
 // THE AUDITOR
 
-static void auditor_read(struct meta_client_op *op, rt_err err,
-                         const struct proto_zk_reply *reply) {
+static void on_auditor_read(struct meta_client_op *op, rt_err err,
+                            const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     if (bookie_admin_is_refused(call->request, op, err)) return;
     struct rt_bytes id = err ? (struct rt_bytes){0}
@@ -181,7 +183,7 @@ static void auditor_read(struct meta_client_op *op, rt_err err,
 }
 
 void bookie_admin_who_is_auditor(struct rt_http_request *request) {
-    node_read(call_new(request, AUDITOR_PATH), auditor_read);
+    node_read(call_new(request, AUDITOR_PATH), on_auditor_read);
 }
 
 // An audit is requested by writing the delay again, so the steps are: is auto-recovery enabled, is
@@ -192,38 +194,38 @@ static void audit_requested(struct recovery_call *call) {
     text_reply(call, 200, "Success trigger audit.");
 }
 
-static void audit_delay_read(struct meta_client_op *op, rt_err err,
-                             const struct proto_zk_reply *reply) {
+static void on_audit_delay_read(struct meta_client_op *op, rt_err err,
+                                const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     if (bookie_admin_is_refused(call->request, op, err)) return;
-    if (err) return delay_missing(call);
+    if (err) return delay_missing_reply(call);
     call->data = rt_arena_copy(rt_http_arena(call->request), reply->body.data);
     call->written = audit_requested;
     node_write(call);
 }
 
-static void audit_auditor_read(struct meta_client_op *op, rt_err err,
-                               const struct proto_zk_reply *reply) {
+static void on_audit_auditor_read(struct meta_client_op *op, rt_err err,
+                                  const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     if (bookie_admin_is_refused(call->request, op, err)) return;
     if (err || !bookie_admin_auditor(reply->body.data, reply->body.stat.children).size)
         return text_reply(call, 404,
                           "No auditor elected, though Autorecovery is enabled. So giving up.");
     call->below = DELAY_PATH;
-    node_read(call, audit_delay_read);
+    node_read(call, on_audit_delay_read);
 }
 
-static void audit_status_read(struct meta_client_op *op, rt_err err,
-                              const struct proto_zk_reply *reply) {
+static void on_audit_status_read(struct meta_client_op *op, rt_err err,
+                                 const struct proto_zk_reply *reply) {
     struct recovery_call *call = rt_container_of(op, struct recovery_call, op);
     (void)reply;
     if (bookie_admin_is_refused(call->request, op, err)) return;
     if (!err) return text_reply(call, 404, "Autorecovery is disabled. So giving up!");
     call->below = AUDITOR_PATH;
-    node_read(call, audit_auditor_read);
+    node_read(call, on_audit_auditor_read);
 }
 
 void bookie_admin_trigger_audit(struct rt_http_request *request) {
     if (bookie_admin_may_change(request))
-        node_read(call_new(request, DISABLE_PATH), audit_status_read);
+        node_read(call_new(request, DISABLE_PATH), on_audit_status_read);
 }

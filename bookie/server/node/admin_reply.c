@@ -13,7 +13,7 @@ void bookie_admin_reply(struct rt_http_request *request, json_t *json) {
     rt_buf_fini(&text);
 }
 
-void bookie_admin_say(struct rt_http_request *request, const char *text) {
+void bookie_admin_reply_string(struct rt_http_request *request, const char *text) {
     bookie_admin_reply(request, rt_json_text(rt_bytes_of(text)));
 }
 

@@ -132,8 +132,9 @@ static void force_reply(struct bookie_visit *visit) {
         return rt_http_reply_reason(
             request, 409,
             "this compaction is disabled; forceAllowCompaction=true allows requests for it");
-    bookie_admin_say(request, rt_arena_print(rt_http_arena(request), "Triggered GC on bookie: %s",
-                                             visit->node->id));
+    bookie_admin_reply_string(
+        request,
+        rt_arena_print(rt_http_arena(request), "Triggered GC on bookie: %s", visit->node->id));
 }
 
 // Without a body a collection and both compactions are started.
@@ -173,10 +174,10 @@ static void change_apply(struct bookie_visit *visit, struct bookie_shard *shard)
 static void change_reply(struct bookie_visit *visit) {
     const struct upkeep_call *call = call_of(visit);
     struct rt_http_request *request = call->base.request;
-    bookie_admin_say(request,
-                     rt_arena_print(rt_http_arena(request), "%s%s%s compaction on bookie: %s",
-                                    call->change_name, call->major ? " major" : "",
-                                    call->minor ? " minor" : "", visit->node->id));
+    bookie_admin_reply_string(
+        request,
+        rt_arena_print(rt_http_arena(request), "%s%s%s compaction on bookie: %s", call->change_name,
+                       call->major ? " major" : "", call->minor ? " minor" : "", visit->node->id));
 }
 
 static void change(struct rt_http_request *request, struct bookie_json_flag flags[2],
@@ -219,7 +220,8 @@ static void loss_reply(struct bookie_visit *visit) {
     const struct upkeep_call *call = call_of(visit);
     if (!call->is_accepted)
         return rt_http_reply_reason(call->base.request, 409, "no ledger may lack entries");
-    bookie_admin_say(call->base.request, "Accepted the loss of all entries that may be missing");
+    bookie_admin_reply_string(call->base.request,
+                              "Accepted the loss of all entries that may be missing");
 }
 
 void bookie_admin_accept_loss(struct rt_http_request *request) {

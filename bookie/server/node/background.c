@@ -57,7 +57,7 @@ static void client_open(struct bookie_shard *shard) {
     rt_timer_after(&shard->client_idle, CLIENT_IDLE_S * RT_NS_PER_S);
 }
 
-static struct meta_client *metadata_now(struct bookie_upkeep_events *events) {
+static struct meta_client *meta_client_ensure(struct bookie_upkeep_events *events) {
     struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, upkeep_events);
     if (shard->loop == shard->options.bookie_loop)
         return shard->options.events->metadata(shard->options.events);
@@ -72,7 +72,7 @@ void bookie_shard_upkeep_open(struct bookie_shard *shard) {
     const struct bookie_config *config = &shard->config;
     const struct bookie_values *values = &config->values;
     bookie_repair_relay_init(&shard->repairer, shard->loop, shard->options.repairs);
-    shard->upkeep_events = (struct bookie_upkeep_events){.metadata = metadata_now};
+    shard->upkeep_events = (struct bookie_upkeep_events){.metadata = meta_client_ensure};
     const struct bookie_upkeep_options options = {
         .store = shard->store,
         .core = shard->core,

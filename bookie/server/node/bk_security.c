@@ -8,7 +8,7 @@ static const char tls_factory[] = "org.apache.bookkeeper.tls.TLSContextFactory";
 static const char roles_factory[] = "org.apache.bookkeeper.tls.BookieAuthZFactory";
 
 // Returns NULL for an unset key: empty, or "null" as in BookKeeper's own bk_server.conf.
-static const char *given(const char *text) {
+static const char *value_if_set(const char *text) {
     return text[0] && strcmp(text, "null") != 0 ? text : NULL;
 }
 
@@ -35,35 +35,35 @@ static void old_versions_remove(char *list) {
 }
 
 static struct rt_tls server_tls(const struct bookie_values *values) {
-    const char *cert = given(values->tls_cert), *store = given(values->tls_key_store);
+    const char *cert = value_if_set(values->tls_cert), *store = value_if_set(values->tls_key_store);
     return (struct rt_tls){.cert_file = cert ? cert : store,
                            .key_file = cert ? store : NULL,
-                           .key_password_file = given(values->tls_key_password_file),
-                           .ca_file = given(values->tls_trust_store),
-                           .ca_password_file = given(values->tls_trust_password_file),
-                           .versions = given(values->tls_versions),
-                           .ciphers = given(values->tls_ciphers),
+                           .key_password_file = value_if_set(values->tls_key_password_file),
+                           .ca_file = value_if_set(values->tls_trust_store),
+                           .ca_password_file = value_if_set(values->tls_trust_password_file),
+                           .versions = value_if_set(values->tls_versions),
+                           .ciphers = value_if_set(values->tls_ciphers),
                            .verify_peer = values->tls_client_auth};
 }
 
 static const char *key_type(const struct bookie_values *values) {
-    return given(values->client_key_type) ? values->client_key_type : values->tls_key_type;
+    return value_if_set(values->client_key_type) ? values->client_key_type : values->tls_key_type;
 }
 
 // Returns the client's TLS settings. As in BookKeeper, each client key overrides the matching
 // server key. clientKeyStore contains its own certificate unless it is PEM.
 static struct rt_tls client_tls(const struct bookie_values *values) {
     struct rt_tls tls = server_tls(values);
-    if (given(values->client_key_store)) {
-        bool is_apart = given(values->tls_cert) && strcmp(key_type(values), "PEM") == 0;
+    if (value_if_set(values->client_key_store)) {
+        bool is_apart = value_if_set(values->tls_cert) && strcmp(key_type(values), "PEM") == 0;
         tls.cert_file = is_apart ? values->tls_cert : values->client_key_store;
         tls.key_file = is_apart ? values->client_key_store : NULL;
     }
     if (!values->tls_client_auth) tls.cert_file = tls.key_file = NULL;
-    if (given(values->client_key_password_file))
+    if (value_if_set(values->client_key_password_file))
         tls.key_password_file = values->client_key_password_file;
-    if (given(values->client_trust_store)) tls.ca_file = values->client_trust_store;
-    if (given(values->client_trust_password_file))
+    if (value_if_set(values->client_trust_store)) tls.ca_file = values->client_trust_store;
+    if (value_if_set(values->client_trust_password_file))
         tls.ca_password_file = values->client_trust_password_file;
     tls.verify_peer = tls.ca_file || values->tls_verifies_host;
     tls.any_server_name = !values->tls_verifies_host;
@@ -71,9 +71,9 @@ static struct rt_tls client_tls(const struct bookie_values *values) {
     return tls;
 }
 
-static rt_err tls_find(struct bookie_config *config, struct rt_why *why) {
+static rt_err tls_configure(struct bookie_config *config, struct rt_why *why) {
     const struct bookie_values *values = &config->values;
-    config->has_tls = given(values->tls_factory) != NULL;
+    config->has_tls = value_if_set(values->tls_factory) != NULL;
     if (!config->has_tls && values->requires_tls)
         return rt_why_set(why, RT_EINVAL, "geminga.requireTls needs tlsProviderFactoryClass");
     if (!config->has_tls) return RT_OK;
@@ -92,9 +92,10 @@ const struct rt_tls *bookie_config_client_tls(const struct bookie_config *config
 
 // ROLES
 
-static rt_err roles_find(struct bookie_config *config, struct rt_why *why) {
+static rt_err roles_configure(struct bookie_config *config, struct rt_why *why) {
     const struct bookie_values *values = &config->values;
-    const char *factory = given(values->auth_factory), *roles = given(values->authorized_roles);
+    const char *factory = value_if_set(values->auth_factory),
+               *roles = value_if_set(values->authorized_roles);
     if (factory && strstr(factory, "$AuthenticationDisabledAuthProviderFactory")) factory = NULL;
     if (factory && strcmp(factory, roles_factory) != 0)
         return rt_why_set(why, RT_EINVAL,
@@ -120,8 +121,8 @@ static rt_err roles_find(struct bookie_config *config, struct rt_why *why) {
 rt_err bookie_config_security_finish(struct bookie_config *config, struct rt_why *why) {
     const struct meta_security_source source = {.values = &config->values.zookeeper,
                                                 .ledgers_root = config->root};
-    rt_err err = tls_find(config, why);
-    if (!err) err = roles_find(config, why);
+    rt_err err = tls_configure(config, why);
+    if (!err) err = roles_configure(config, why);
     return err ? err : meta_security_open_now(&source, &config->security, why);
 }
 
@@ -144,7 +145,7 @@ rt_err bookie_config_client_check_now(const struct bookie_config *config, struct
 rt_err bookie_config_server_check_now(const struct bookie_config *config, struct rt_why *why) {
     rt_err err = rt_metrics_port_check_now(&config->values.metrics_tls, why);
     if (err || !config->has_tls) return err;
-    if (!given(config->values.tls_key_store))
+    if (!value_if_set(config->values.tls_key_store))
         return rt_why_set(why, RT_EINVAL, "tlsProviderFactoryClass needs a tlsKeyStore");
     if (config->tls.verify_peer && !config->tls.ca_file)
         return rt_why_set(why, RT_EINVAL, "tlsClientAuthentication needs a tlsTrustStore");

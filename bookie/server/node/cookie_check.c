@@ -50,7 +50,7 @@ struct bookie_cookie_check {
     struct rt_why why;
 };
 
-static void step_run(struct bookie_cookie_check *cookie_check, enum step step);
+static void check_step_start(struct bookie_cookie_check *cookie_check, enum step step);
 
 static void all_closed(struct rt_task *task) {
     struct bookie_cookie_check *cookie_check =
@@ -85,13 +85,13 @@ static const char *path_of(struct bookie_cookie_check *cookie_check, char path[P
     return path;
 }
 
-static void again_fire(struct rt_timer *timer) {
-    step_run(rt_container_of(timer, struct bookie_cookie_check, again), STEP_MOVE);
+static void retry_fire(struct rt_timer *timer) {
+    check_step_start(rt_container_of(timer, struct bookie_cookie_check, again), STEP_MOVE);
 }
 
 // Handles errors that are not a reply of the server: a lost connection or an ended session. Returns
 // true if the caller has nothing more to do.
-static bool is_no_answer(struct bookie_cookie_check *cookie_check, rt_err err) {
+static bool no_reply_handle(struct bookie_cookie_check *cookie_check, rt_err err) {
     if (cookie_check->is_closing) return true;
     if (!err || err == RT_EREFUSED) return false;
     cookie_check->step = STEP_IDLE;
@@ -103,7 +103,8 @@ static bool is_no_answer(struct bookie_cookie_check *cookie_check, rt_err err) {
     return true;
 }
 
-static void refused(struct bookie_cookie_check *cookie_check, const char *what, int32_t zk_err) {
+static void refusal_fail(struct bookie_cookie_check *cookie_check, const char *what,
+                         int32_t zk_err) {
     finish(cookie_check,
            rt_why_set(&cookie_check->why, RT_EIO, "metadata at %s: %s: %s",
                       cookie_check->config->servers, what, proto_zk_err_text(zk_err)));
@@ -126,11 +127,11 @@ static void cluster_await(struct bookie_cookie_check *cookie_check) {
 static void create_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     // An earlier attempt has written the cookie, but its reply was lost. Compare the cookies again.
     if (err && (op->zk_err == PROTO_ZK_ERR_NODEEXISTS || op->zk_err == PROTO_ZK_ERR_BADVERSION))
-        return step_run(cookie_check, STEP_INSTANCE);
-    if (err) return refused(cookie_check, "the cookie cannot be written", op->zk_err);
+        return check_step_start(cookie_check, STEP_INSTANCE);
+    if (err) return refusal_fail(cookie_check, "the cookie cannot be written", op->zk_err);
     finish(cookie_check, RT_OK);
 }
 
@@ -148,21 +149,22 @@ static void cookie_create(struct bookie_cookie_check *cookie_check) {
     rt_buf_fini(&text);
 }
 
-static void parent_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_parent_created(struct meta_client_op *op, rt_err err,
+                              const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return cluster_await(cookie_check);
     if (err && op->zk_err != PROTO_ZK_ERR_NODEEXISTS)
-        return refused(cookie_check, "cookies cannot be created", op->zk_err);
-    step_run(cookie_check, STEP_CREATE);
+        return refusal_fail(cookie_check, "cookies cannot be created", op->zk_err);
+    check_step_start(cookie_check, STEP_CREATE);
 }
 
 static void parent_create(struct bookie_cookie_check *cookie_check) {
     char path[PATH_SIZE];
     meta_client_create(cookie_check->client, &cookie_check->op,
                        rt_bytes_of(path_of(cookie_check, path, "cookies")), (struct rt_bytes){0}, 0,
-                       NULL, parent_done);
+                       NULL, on_parent_created);
 }
 
 static void stamp_run(struct rt_work *work) {
@@ -177,10 +179,10 @@ static void stamp_done(struct rt_work *work) {
         rt_container_of(work, struct bookie_cookie_check, work);
     if (cookie_check->err) return finish(cookie_check, cookie_check->err);
     if (!cookie_check->verdict.stamps_remote) return finish(cookie_check, RT_OK);
-    step_run(cookie_check, STEP_PARENT);
+    check_step_start(cookie_check, STEP_PARENT);
 }
 
-static void judge(struct bookie_cookie_check *cookie_check) {
+static void cookies_verify(struct bookie_cookie_check *cookie_check) {
     const struct bookie_values *values = &cookie_check->config->values;
     unsigned allowed = (values->allow_storage_expansion ? BOOKIE_COOKIES_MAY_GROW : 0u) |
                        (values->stamp_missing_cookies ? BOOKIE_COOKIES_MAY_BE_LOST : 0u) |
@@ -191,14 +193,15 @@ static void judge(struct bookie_cookie_check *cookie_check) {
     if (err) return finish(cookie_check, err);
     if (!cookie_check->verdict.stamps_dirs && !cookie_check->verdict.stamps_remote)
         return finish(cookie_check, RT_OK);
-    step_run(cookie_check, STEP_STAMP);
+    check_step_start(cookie_check, STEP_STAMP);
 }
 
-static void cookie_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_cookie_read(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refused(cookie_check, "the cookie cannot be read", op->zk_err);
+        return refusal_fail(cookie_check, "the cookie cannot be read", op->zk_err);
     cookie_check->has_remote = !err;
     // Ignores an epoch from before the cookie was created: it belongs to an earlier bookie with
     // this id.
@@ -212,20 +215,20 @@ static void cookie_done(struct meta_client_op *op, rt_err err, const struct prot
             return finish(cookie_check,
                           rt_why_prefix(&cookie_check->why, err, "cookie in the metadata"));
     }
-    judge(cookie_check);
+    cookies_verify(cookie_check);
 }
 
 // Programs that start a BookKeeper of their own, such as BookKeeper's LocalBookKeeper, create only
 // the nodes for registrations. While a cluster is being initialised the instance id may follow a
 // moment later, so it is asked for once more.
-static void available_done(struct meta_client_op *op, rt_err err,
-                           const struct proto_zk_reply *reply) {
+static void on_available_checked(struct meta_client_op *op, rt_err err,
+                                 const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return cluster_await(cookie_check);
-    if (err) return refused(cookie_check, "available cannot be read", op->zk_err);
-    if (cookie_check->has_seen_available) return step_run(cookie_check, STEP_COOKIE);
+    if (err) return refusal_fail(cookie_check, "available cannot be read", op->zk_err);
+    if (cookie_check->has_seen_available) return check_step_start(cookie_check, STEP_COOKIE);
     cookie_check->has_seen_available = true;
     cookie_check->step = STEP_IDLE;
     rt_timer_retry(&cookie_check->again, RT_RETRY_NORMAL);
@@ -233,83 +236,89 @@ static void available_done(struct meta_client_op *op, rt_err err,
 
 // The cluster has no instance id. If it has cookies, it is an old cluster, whose cookies have no
 // instance id either.
-static void others_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_other_cookies(struct meta_client_op *op, rt_err err,
+                             const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
-    if (is_no_answer(cookie_check, err)) return;
-    if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return step_run(cookie_check, STEP_AVAILABLE);
-    if (err) return refused(cookie_check, "cookies cannot be read", op->zk_err);
-    step_run(cookie_check, STEP_COOKIE);
+    if (no_reply_handle(cookie_check, err)) return;
+    if (err && op->zk_err == PROTO_ZK_ERR_NONODE)
+        return check_step_start(cookie_check, STEP_AVAILABLE);
+    if (err) return refusal_fail(cookie_check, "cookies cannot be read", op->zk_err);
+    check_step_start(cookie_check, STEP_COOKIE);
 }
 
-static void instance_done(struct meta_client_op *op, rt_err err,
-                          const struct proto_zk_reply *reply) {
+static void on_instance_id_read(struct meta_client_op *op, rt_err err,
+                                const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refused(cookie_check, "INSTANCEID cannot be read", op->zk_err);
+        return refusal_fail(cookie_check, "INSTANCEID cannot be read", op->zk_err);
     cookie_check->instance =
         err ? (struct rt_bytes){0} : rt_arena_copy(&cookie_check->arena, reply->body.data);
-    step_run(cookie_check,
-             err && bookie_cookies_are_new(cookie_check->cookies) ? STEP_OTHERS : STEP_COOKIE);
+    check_step_start(cookie_check, err && bookie_cookies_are_new(cookie_check->cookies)
+                                       ? STEP_OTHERS
+                                       : STEP_COOKIE);
 }
 
-static void epoch_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_epoch_read(struct meta_client_op *op, rt_err err,
+                          const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refused(cookie_check, "the epoch cannot be read", op->zk_err);
+        return refusal_fail(cookie_check, "the epoch cannot be read", op->zk_err);
     cookie_check->epoch_zxid = err ? 0 : reply->body.stat.mzxid;
     cookie_check->events->epoch = err ? 0 : bookie_epoch_parse(reply->body.data);
-    step_run(cookie_check, STEP_INSTANCE);
+    check_step_start(cookie_check, STEP_INSTANCE);
 }
 
 // Fails the check if the metadata are being or have been migrated to another store, because writes
 // here would be lost.
-static void move_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_move_record_read(struct meta_client_op *op, rt_err err,
+                                const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
-    if (is_no_answer(cookie_check, err)) return;
+    if (no_reply_handle(cookie_check, err)) return;
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
-        return refused(cookie_check, BOOKIE_MOVE_PATH " cannot be read", op->zk_err);
+        return refusal_fail(cookie_check, BOOKIE_MOVE_PATH " cannot be read", op->zk_err);
     if (!err && bookie_metadata_are_moving(reply->body.data))
         return finish(cookie_check, rt_why_set(&cookie_check->why, RT_EINVAL,
                                                "metadata at %s: Pulsar is moving it to another "
                                                "store, or has moved it (" BOOKIE_MOVE_PATH ")",
                                                cookie_check->config->servers));
-    step_run(cookie_check, STEP_EPOCH);
+    check_step_start(cookie_check, STEP_EPOCH);
 }
 
-static void step_run(struct bookie_cookie_check *cookie_check, enum step step) {
+static void check_step_start(struct bookie_cookie_check *cookie_check, enum step step) {
     char path[PATH_SIZE];
     if (cookie_check->is_closing) return;
     cookie_check->step = step;
     switch (step) {
     case STEP_MOVE:
         meta_client_get(cookie_check->client, &cookie_check->op, RT_BYTES_LITERAL(BOOKIE_MOVE_PATH),
-                        NULL, move_done);
+                        NULL, on_move_record_read);
         break;
     case STEP_EPOCH:
         meta_client_get(cookie_check->client, &cookie_check->op,
                         rt_bytes_of(path_of(cookie_check, path, BOOKIE_EPOCH_PREFIX)), NULL,
-                        epoch_done);
+                        on_epoch_read);
         break;
     case STEP_INSTANCE:
         meta_client_get(cookie_check->client, &cookie_check->op,
                         rt_bytes_of(path_of(cookie_check, path, "INSTANCEID")), NULL,
-                        instance_done);
+                        on_instance_id_read);
         break;
     case STEP_OTHERS:
         meta_client_exists(cookie_check->client, &cookie_check->op,
-                           rt_bytes_of(path_of(cookie_check, path, "cookies")), NULL, others_done);
+                           rt_bytes_of(path_of(cookie_check, path, "cookies")), NULL,
+                           on_other_cookies);
         break;
     case STEP_AVAILABLE:
         meta_client_exists(cookie_check->client, &cookie_check->op,
                            rt_bytes_of(path_of(cookie_check, path, "available")), NULL,
-                           available_done);
+                           on_available_checked);
         break;
     case STEP_COOKIE:
         meta_client_get(cookie_check->client, &cookie_check->op,
-                        rt_bytes_of(path_of(cookie_check, path, "cookies/")), NULL, cookie_done);
+                        rt_bytes_of(path_of(cookie_check, path, "cookies/")), NULL, on_cookie_read);
         break;
     case STEP_STAMP:
         rt_work_submit(&cookie_check->work, cookie_check->loop, stamp_run, stamp_done,
@@ -326,7 +335,7 @@ static void on_state(struct meta_client *client, enum meta_client_state state) {
         rt_container_of(meta_client_owner(client), struct bookie_cookie_check, owner);
     if (state == META_CLIENT_CONNECTED && cookie_check->step == STEP_IDLE &&
         !rt_timer_is_armed(&cookie_check->again))
-        step_run(cookie_check, STEP_MOVE);
+        check_step_start(cookie_check, STEP_MOVE);
     if (state == META_CLIENT_DISCONNECTED && !cookie_check->has_waited &&
         !cookie_check->is_closing) {
         cookie_check->has_waited = true;
@@ -350,7 +359,7 @@ rt_err bookie_cookie_check_start(struct rt_machine *machine, struct rt_loop *loo
                                          .cookies = cookies,
                                          .events = events,
                                          .owner.name = "bookie.cookie_check"};
-    rt_timer_init(&self->again, loop, again_fire, "bookie.cookie_check_again");
+    rt_timer_init(&self->again, loop, retry_fire, "bookie.cookie_check_again");
     const struct meta_client_options options = {.servers = config->servers,
                                                 .security = config->security,
                                                 .session_timeout_ms =

@@ -22,7 +22,7 @@ static bool is_of_standalone(struct rt_bytes id) {
     return true;
 }
 
-static struct rt_bytes last_part(struct rt_bytes path) {
+static struct rt_bytes path_basename(struct rt_bytes path) {
     const uint8_t *slash = path.size ? memrchr(path.data, '/', path.size) : NULL;
     return slash ? rt_bytes_skip(path, (size_t)(slash - path.data) + 1) : path;
 }
@@ -44,7 +44,7 @@ static bool lists_match(struct rt_bytes a, struct rt_bytes b, char separator, bo
     while (a.size && b.size) {
         struct rt_bytes one = proto_text_take(&a, separator),
                         other = proto_text_take(&b, separator);
-        if (may_move && rt_bytes_equal(last_part(one), last_part(other))) continue;
+        if (may_move && rt_bytes_equal(path_basename(one), path_basename(other))) continue;
         if (!rt_bytes_equal(one, other) && !is_relative_end_of(one, other) &&
             !is_relative_end_of(other, one))
             return false;

@@ -61,7 +61,7 @@ static void path_print(char path[PATH_SIZE], const char *dir, const char *suffix
 }
 
 // An empty file means that the reserve was released and not created again.
-static rt_err dir_use_now(struct bookie_disk_reserve *reserve, const char *dir, bool is_full) {
+static rt_err dir_release_now(struct bookie_disk_reserve *reserve, const char *dir, bool is_full) {
     char path[PATH_SIZE];
     struct rt_file *file;
     uint64_t size = 0;
@@ -81,7 +81,7 @@ void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve) {
         struct rt_disk_space space;
         if (rt_dir_space_now(reserve->machine, reserve->dirs[i], &space)) continue;
         bool is_full = space.free_bytes < reserve->bytes;
-        rt_err err = dir_use_now(reserve, reserve->dirs[i], is_full);
+        rt_err err = dir_release_now(reserve, reserve->dirs[i], is_full);
         if (is_full)
             rt_log_warn("bookie", "disk is full at the start dir=%s free_bytes=%" PRIu64 " %s",
                         reserve->dirs[i], space.free_bytes,
@@ -103,7 +103,7 @@ bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve) {
 // SHRINKING THE RESERVE
 
 // Returns the file's size, or 0 if it cannot be read.
-static uint64_t size_now(struct bookie_disk_reserve *reserve, const char *path) {
+static uint64_t file_size_now(struct bookie_disk_reserve *reserve, const char *path) {
     struct rt_file *file;
     uint64_t size = 0;
     if (rt_file_open_now(reserve->machine, path, RT_FILE_READ, &file, NULL)) return 0;
@@ -118,7 +118,7 @@ static void dir_shrink_now(struct bookie_disk_reserve *reserve, const char *dir)
     if (rt_dir_space_now(reserve->machine, dir, &space) || space.free_bytes >= DELETION_BYTES)
         return;
     path_print(path, dir, "");
-    uint64_t size = size_now(reserve, path), kept = reserve->bytes / 2;
+    uint64_t size = file_size_now(reserve, path), kept = reserve->bytes / 2;
     uint64_t lacking = DELETION_BYTES - space.free_bytes;
     if (size <= kept) return;
     if (size - kept > lacking) kept = size - lacking;
@@ -134,7 +134,7 @@ static void shrink_run(struct rt_work *work) {
     for (unsigned i = 0; i < reserve->count; i++) dir_shrink_now(reserve, reserve->dirs[i]);
 }
 
-static void shrink_ran(struct rt_work *work) {
+static void on_shrink_done(struct rt_work *work) {
     struct bookie_disk_reserve *reserve = rt_container_of(work, struct bookie_disk_reserve, work);
     reserve->is_busy = false;
     if (reserve->has_shrunk) reserve->is_whole = false;
@@ -144,7 +144,7 @@ static void shrink_ran(struct rt_work *work) {
 void bookie_disk_reserve_shrink(struct bookie_disk_reserve *reserve) {
     if (reserve->bytes == 0 || reserve->is_busy) return;
     reserve->is_busy = true;
-    rt_work_submit(&reserve->work, reserve->loop, shrink_run, shrink_ran, "bookie.reserve");
+    rt_work_submit(&reserve->work, reserve->loop, shrink_run, on_shrink_done, "bookie.reserve");
 }
 
 // CREATING THE RESERVE
@@ -167,8 +167,8 @@ static rt_err noise_write_now(struct bookie_disk_reserve *reserve, struct rt_fil
 
 // Allocates the reserve and checks that the free disk space has shrunk, because on ZFS an
 // allocation succeeds without taking space.
-static rt_err space_take_now(struct bookie_disk_reserve *reserve, const char *dir,
-                             struct rt_file *file) {
+static rt_err space_allocate_now(struct bookie_disk_reserve *reserve, const char *dir,
+                                 struct rt_file *file) {
     struct rt_disk_space before, after;
     rt_err err = rt_dir_space_now(reserve->machine, dir, &before);
     if (!err) err = rt_file_allocate_now(file, reserve->bytes);
@@ -177,15 +177,15 @@ static rt_err space_take_now(struct bookie_disk_reserve *reserve, const char *di
     return noise_write_now(reserve, file);
 }
 
-static rt_err file_make_now(struct bookie_disk_reserve *reserve, const char *dir,
-                            const char *path) {
+static rt_err file_create_now(struct bookie_disk_reserve *reserve, const char *dir,
+                              const char *path) {
     const unsigned flags =
         RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING | RT_FILE_DIRECT | RT_FILE_UNWRITTEN;
     struct rt_file *file;
     rt_err err = rt_file_open_now(reserve->machine, path, flags, &file, NULL);
     if (err) return err;
     err = rt_file_truncate_now(file, 0);
-    if (!err) err = space_take_now(reserve, dir, file);
+    if (!err) err = space_allocate_now(reserve, dir, file);
     rt_file_close_now(file);
     return err;
 }
@@ -197,11 +197,11 @@ static rt_err dir_fill_now(struct bookie_disk_reserve *reserve, const char *dir)
     char path[PATH_SIZE], fresh[PATH_SIZE];
     path_print(path, dir, "");
     path_print(fresh, dir, ".new");
-    if (size_now(reserve, path) == reserve->bytes) return RT_OK;
+    if (file_size_now(reserve, path) == reserve->bytes) return RT_OK;
     rt_err err = rt_dir_space_now(reserve->machine, dir, &space);
     if (!err && space.free_bytes / ROOM / reserve->count < reserve->bytes) err = RT_ENOSPACE;
     if (err) return err;
-    err = file_make_now(reserve, dir, fresh);
+    err = file_create_now(reserve, dir, fresh);
     if (!err) err = rt_path_rename_now(reserve->machine, fresh, path);
     if (err) RT_IGNORE(rt_path_remove_now(reserve->machine, fresh));  // an error is harmless
     return err;
@@ -216,7 +216,7 @@ static void fill_run(struct rt_work *work) {
     }
 }
 
-static void fill_ran(struct rt_work *work) {
+static void on_fill_done(struct rt_work *work) {
     struct bookie_disk_reserve *reserve = rt_container_of(work, struct bookie_disk_reserve, work);
     reserve->is_busy = false;
     reserve->is_whole = !reserve->err;
@@ -229,7 +229,7 @@ static void fill_ran(struct rt_work *work) {
 void bookie_disk_reserve_fill(struct bookie_disk_reserve *reserve) {
     if (reserve->is_whole || reserve->is_busy) return;
     reserve->is_busy = true;
-    rt_work_submit(&reserve->work, reserve->loop, fill_run, fill_ran, "bookie.reserve");
+    rt_work_submit(&reserve->work, reserve->loop, fill_run, on_fill_done, "bookie.reserve");
 }
 
 void bookie_disk_reserve_close(struct bookie_disk_reserve *reserve, struct rt_task *closed) {

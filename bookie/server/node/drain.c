@@ -13,7 +13,7 @@ static void record_find(struct bookie_drain *drain);
 
 // Returns true if the server has replied and the record has not changed meanwhile. After a lost
 // connection the steps begin anew; any other error means that the session is over.
-static bool is_answered(struct bookie_drain *drain, rt_err err) {
+static bool reply_accept(struct bookie_drain *drain, rt_err err) {
     bool has_reply = !err || err == RT_EREFUSED;
     drain->is_busy = false;
     if (has_reply && !drain->starts_again) return true;
@@ -39,9 +39,10 @@ static struct rt_bytes path_print(const struct bookie_drain *drain, char path[PA
     return rt_bytes_of(path);
 }
 
-static void record_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_record_read(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
     struct bookie_drain *drain = rt_container_of(op, struct bookie_drain, op);
-    if (!is_answered(drain, err)) return;
+    if (!reply_accept(drain, err)) return;
     if (err && op->zk_err == PROTO_ZK_ERR_NONODE) return record_find(drain);
     drained_set(drain, !err && proto_drains_have(reply->body.data, rt_bytes_of(drain->bookie_id)));
 }
@@ -51,10 +52,10 @@ static void record_found(struct meta_client_op *op, rt_err err,
     struct bookie_drain *drain = rt_container_of(op, struct bookie_drain, op);
     char path[PATH_SIZE];
     (void)reply;
-    if (!is_answered(drain, err)) return;
+    if (!reply_accept(drain, err)) return;
     if (err) return drained_set(drain, false);
     drain->is_busy = true;
-    meta_client_get(drain->client, op, path_print(drain, path), NULL, record_read);
+    meta_client_get(drain->client, op, path_print(drain, path), NULL, on_record_read);
 }
 
 static void record_find(struct bookie_drain *drain) {

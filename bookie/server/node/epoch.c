@@ -56,7 +56,8 @@ static void round_end(struct bookie_node *node, rt_err err) {
     if (!epoch->is_closing) rt_timer_after(&epoch->timer, INTERVAL_S * RT_NS_PER_S);
 }
 
-static void created(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_node_created(struct meta_client_op *op, rt_err err,
+                            const struct proto_zk_reply *reply) {
     (void)reply;
     round_end(rt_container_of(op, struct bookie_node, epoch.op), err);
 }
@@ -71,7 +72,8 @@ static struct meta_client *client_of(const struct bookie_node *node) {
     return node->registrar ? bookie_registrar_client(node->registrar) : NULL;
 }
 
-static void sent(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_value_sent(struct meta_client_op *op, rt_err err,
+                          const struct proto_zk_reply *reply) {
     struct bookie_node *node = rt_container_of(op, struct bookie_node, epoch.op);
     char path[PATH_SIZE];
     (void)reply;
@@ -92,14 +94,14 @@ static void value_send(struct bookie_node *node, bool creates) {
              node->id);
     epoch->is_sending = true;
     if (creates)
-        meta_client_create(client, &epoch->op, rt_bytes_of(path), text, 0, NULL, created);
+        meta_client_create(client, &epoch->op, rt_bytes_of(path), text, 0, NULL, on_node_created);
     else
-        meta_client_set(client, &epoch->op, rt_bytes_of(path), text, -1, sent);
+        meta_client_set(client, &epoch->op, rt_bytes_of(path), text, -1, on_value_sent);
 }
 
 // ADVANCING
 
-static void write_run(struct rt_work *work) {
+static void epoch_file_write(struct rt_work *work) {
     struct bookie_node *node = rt_container_of(work, struct bookie_node, epoch.work);
     char digits[DIGITS + 1];
     node->epoch.err =
@@ -107,7 +109,7 @@ static void write_run(struct rt_work *work) {
                                 "EPOCH.new", text_print(node->epoch.value, digits), NULL);
 }
 
-static void write_ran(struct rt_work *work) {
+static void on_file_written(struct rt_work *work) {
     struct bookie_node *node = rt_container_of(work, struct bookie_node, epoch.work);
     struct bookie_epoch *epoch = &node->epoch;
     epoch->is_writing = false;
@@ -118,11 +120,11 @@ static void write_ran(struct rt_work *work) {
     if (epoch->is_closing) rt_defer(node->loop, &node->part_closed);
 }
 
-static void advance(struct bookie_node *node) {
+static void epoch_advance(struct bookie_node *node) {
     struct bookie_epoch *epoch = &node->epoch;
     epoch->value++;
     epoch->is_writing = true;
-    rt_work_submit(&epoch->work, node->loop, write_run, write_ran, "bookie.epoch");
+    rt_work_submit(&epoch->work, node->loop, epoch_file_write, on_file_written, "bookie.epoch");
 }
 
 static void changes_count(struct bookie_visit *visit, struct bookie_shard *shard) {
@@ -135,7 +137,7 @@ static void changes_counted(struct bookie_visit *visit) {
     if (visit->node->closed) return;
     if (epoch->changes == epoch->changes_seen && !epoch->err) return round_end(visit->node, RT_OK);
     epoch->changes_seen = epoch->changes;
-    advance(visit->node);
+    epoch_advance(visit->node);
 }
 
 static void on_interval(struct rt_timer *timer) {
@@ -149,7 +151,7 @@ static void on_interval(struct rt_timer *timer) {
 void bookie_epoch_start(struct bookie_node *node) {
     node->epoch.is_started = true;
     rt_timer_init(&node->epoch.timer, node->loop, on_interval, "bookie.epoch");
-    advance(node);
+    epoch_advance(node);
 }
 
 bool bookie_epoch_close(struct bookie_node *node) {
@@ -158,6 +160,6 @@ bool bookie_epoch_close(struct bookie_node *node) {
     epoch->is_closing = true;
     rt_timer_cancel(&epoch->timer);
     if (epoch->is_sending) return false;
-    if (!epoch->is_writing) advance(node);
+    if (!epoch->is_writing) epoch_advance(node);
     return true;
 }

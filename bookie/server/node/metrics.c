@@ -276,7 +276,7 @@ static void visited(struct bookie_visit *visit) {
 
 static void tick(struct rt_timer *timer) {
     struct bookie_metrics *metrics = rt_container_of(timer, struct bookie_metrics, timer);
-    bookie_node_registration_review(metrics->node);
+    bookie_node_registration_refresh(metrics->node);
     bookie_node_visit(metrics->node, &metrics->visit);
 }
 

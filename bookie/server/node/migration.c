@@ -12,19 +12,19 @@ enum { PATH_SIZE = 512 };
 
 // STEPS: look for the parent of the participants, create a node below it, read the state.
 
-static void steps_start(struct bookie_migration *migration);
+static void join_start(struct bookie_migration *migration);
 
 // Returns true if the caller should run the next step. A lost connection or a change restarts the
 // steps; any other error means that the session is over.
-static bool is_answered(struct bookie_migration *migration, rt_err err) {
+static bool reply_accept(struct bookie_migration *migration, rt_err err) {
     bool has_reply = !err || err == RT_EREFUSED;
     migration->is_busy = false;
     if (has_reply && !migration->starts_again) return true;
-    if (has_reply || err == RT_ERESET) steps_start(migration);
+    if (has_reply || err == RT_ERESET) join_start(migration);
     return false;
 }
 
-static void report(struct bookie_migration *migration, struct rt_bytes record) {
+static void move_state_log(struct bookie_migration *migration, struct rt_bytes record) {
     bool is_moving = bookie_metadata_are_moving(record);
     bool has_moved = is_moving && record.size &&
                      memmem(record.data, record.size, "\"COMPLETED\"", strlen("\"COMPLETED\""));
@@ -43,17 +43,18 @@ static void report(struct bookie_migration *migration, struct rt_bytes record) {
     migration->has_reported_end = has_moved;
 }
 
-static void state_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_state_read(struct meta_client_op *op, rt_err err,
+                          const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
-    if (is_answered(migration, err) && !err) report(migration, reply->body.data);
+    if (reply_accept(migration, err) && !err) move_state_log(migration, reply->body.data);
 }
 
 static void state_found(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
     (void)reply;
-    if (!is_answered(migration, err) || err) return;
+    if (!reply_accept(migration, err) || err) return;
     migration->is_busy = true;
-    meta_client_get(migration->client, op, RT_BYTES_LITERAL(BOOKIE_MOVE_PATH), NULL, state_read);
+    meta_client_get(migration->client, op, RT_BYTES_LITERAL(BOOKIE_MOVE_PATH), NULL, on_state_read);
 }
 
 static void state_find(struct bookie_migration *migration) {
@@ -62,11 +63,11 @@ static void state_find(struct bookie_migration *migration) {
                        &migration->watch, state_found);
 }
 
-static void joined(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+static void on_joined(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
     (void)reply;
     migration->has_joined = !err;
-    if (!is_answered(migration, err)) return;
+    if (!reply_accept(migration, err)) return;
     if (err)
         rt_log_warn("bookie",
                     "cannot take part in migrations of the metadata path=%s reason=\"%s\"",
@@ -81,33 +82,33 @@ static void parent_found(struct meta_client_op *op, rt_err err,
     struct bookie_migration *migration = rt_container_of(op, struct bookie_migration, op);
     char path[PATH_SIZE];
     (void)reply;
-    if (!is_answered(migration, err) || err) return;
+    if (!reply_accept(migration, err) || err) return;
     if (migration->has_joined) return state_find(migration);
     snprintf(path, sizeof(path), PARTICIPANTS "/id-geminga-%.400s-", migration->bookie_id);
     migration->is_busy = true;
     meta_client_create(migration->client, op, rt_bytes_of(path), (struct rt_bytes){0},
-                       PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, joined);
+                       PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, on_joined);
 }
 
-static void steps_start(struct bookie_migration *migration) {
+static void join_start(struct bookie_migration *migration) {
     migration->is_busy = true;
     migration->starts_again = false;
     meta_client_exists(migration->client, &migration->op, RT_BYTES_LITERAL(PARTICIPANTS),
                        &migration->watch, parent_found);
 }
 
-static void changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct bookie_migration *migration = rt_container_of(watch, struct bookie_migration, watch);
     if (event->type == PROTO_ZK_EVENT_NONE) return;  // the session is over
     if (migration->is_busy)
         migration->starts_again = true;
     else
-        steps_start(migration);
+        join_start(migration);
 }
 
 void bookie_migration_join(struct bookie_migration *migration, struct meta_client *client,
                            const char *bookie_id) {
-    *migration =
-        (struct bookie_migration){.client = client, .bookie_id = bookie_id, .watch.fired = changed};
-    steps_start(migration);
+    *migration = (struct bookie_migration){
+        .client = client, .bookie_id = bookie_id, .watch.fired = on_watch_event};
+    join_start(migration);
 }

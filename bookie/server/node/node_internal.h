@@ -78,7 +78,7 @@ struct bookie_node {
 void bookie_node_disks_init(struct bookie_node *node);  // sets the events of disks and reserve
 // Must be called when shards_starved has changed: a disk has no space left,
 // or has space again.
-void bookie_node_starved(struct bookie_node *node);
+void bookie_node_on_starved(struct bookie_node *node);
 // Whether disks, reserve, configuration or an operator make the bookie read-only.
 bool bookie_node_is_read_only(const struct bookie_node *node);
 void bookie_node_force_read_only(struct bookie_node *node, bool read_only);
@@ -105,7 +105,7 @@ bool bookie_node_shards_close(struct bookie_node *node);
 void bookie_node_storage_opened(struct bookie_node *node);
 enum { BOOKIE_NODE_ADDRESS_SIZE = 320 };
 // Registers the end of a new certificate, and what the process is short of.
-void bookie_node_registration_review(struct bookie_node *node);
+void bookie_node_registration_refresh(struct bookie_node *node);
 void bookie_node_address(char address[BOOKIE_NODE_ADDRESS_SIZE], const char *host, int64_t port);
 
 // admin_read_only.c: must be called when the registration has changed, and when closing begins.

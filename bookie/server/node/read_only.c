@@ -50,7 +50,7 @@ static void mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
                                   mode->has_room_for_recovery && !shard->journals_starved);
 }
 
-static void space_copy(struct bookie_visit *visit, struct rt_loop *loop) {
+static void disk_space_copy(struct bookie_visit *visit, struct rt_loop *loop) {
     visit->node->spaces[rt_loop_index(loop)] = rt_container_of(visit, struct mode, visit)->space;
 }
 
@@ -62,8 +62,8 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
     struct mode *mode = RT_NEW(struct mode);
     unsigned count;
     const struct bookie_disk *disks = bookie_disks_all(node->disks, &count);
-    mode->visit =
-        (struct bookie_visit){.at_shard = mode_apply, .at_loop = space_copy, .done = mode_applied};
+    mode->visit = (struct bookie_visit){
+        .at_shard = mode_apply, .at_loop = disk_space_copy, .done = mode_applied};
     mode->space = bookie_disks_space(node->disks);
     mode->is_read_only = bookie_node_is_read_only(node);
     mode->has_room_for_recovery =
@@ -115,7 +115,7 @@ static void disks_apply(struct bookie_node *node) {
     bookie_node_apply_read_only(node);
 }
 
-void bookie_node_starved(struct bookie_node *node) {
+void bookie_node_on_starved(struct bookie_node *node) {
     if (node->disks) disks_apply(node);
 }
 
@@ -128,7 +128,7 @@ static void disks_checked(struct bookie_disks_events *events, bool read_only) {
     disks_apply(node);
 }
 
-static void reserve_whole(struct bookie_disk_reserve_events *events) {
+static void on_reserve_filled(struct bookie_disk_reserve_events *events) {
     struct bookie_node *node = rt_container_of(events, struct bookie_node, reserve_events);
     if (!node->disks || node->closed) return;
     bookie_disks_check(node->disks);
@@ -142,5 +142,5 @@ static void disks_failed(struct bookie_disks_events *events, rt_err err, const c
 void bookie_node_disks_init(struct bookie_node *node) {
     node->disks_events =
         (struct bookie_disks_events){.checked = disks_checked, .failed = disks_failed};
-    node->reserve_events.whole = reserve_whole;
+    node->reserve_events.whole = on_reserve_filled;
 }

@@ -106,7 +106,7 @@ static rt_err record_save(struct bookie_journal_view *view, struct rt_bytes reco
     return bookie_core_salvage_now(salvage->shard->core, salvage->index, record, why);
 }
 
-static rt_err doubt_store(struct bookie_store *store, struct rt_why *why) {
+static rt_err store_mark_at_risk(struct bookie_store *store, struct rt_why *why) {
     unsigned flags = bookie_store_flags(store) | BOOKIE_STORE_AT_RISK | BOOKIE_STORE_UNCHECKED;
     rt_err err = bookie_store_set_flags_now(store, flags & ~(unsigned)BOOKIE_STORE_ENDS_KNOWN);
     return err ? rt_why_set(why, err, "flags of the index: %s", rt_err_text(err)) : RT_OK;
@@ -142,7 +142,7 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
     if (refuses_loss(shard)) return refuse(shard, damage.text, why);
     damage_report(shard, damage.text);
     salvage.view.record = record_save;
-    err = doubt_store(shard->store, why);
+    err = store_mark_at_risk(shard->store, why);
     if (!err)
         err = bookie_journal_salvage_now(shard->machine, options->directory, from, &salvage.view,
                                          why);
@@ -166,5 +166,5 @@ rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt
                                         "the file %s of shard %u is missing or damaged, so a "
                                         "loss of the latest entries cannot be ruled out",
                                         shard->watermarks.lost, shard->options.index));
-    return refuses_loss(shard) ? RT_OK : doubt_store(shard->store, why);
+    return refuses_loss(shard) ? RT_OK : store_mark_at_risk(shard->store, why);
 }

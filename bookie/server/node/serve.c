@@ -15,8 +15,8 @@ void bookie_node_address(char address[BOOKIE_NODE_ADDRESS_SIZE], const char *hos
 
 // THE PORT OF CLIENTS
 
-static void space_tell(struct bookie_server_events *events, uint64_t *total_bytes,
-                       uint64_t *free_bytes) {
+static void disk_space_report(struct bookie_server_events *events, uint64_t *total_bytes,
+                              uint64_t *free_bytes) {
     const struct bookie_node *node = rt_container_of(events, struct bookie_node, server_events);
     struct rt_disk_space space = node->spaces[rt_loop_index(rt_loop_current())];
     *total_bytes = space.total_bytes;
@@ -46,7 +46,7 @@ static rt_err server_open(struct bookie_node *node, struct rt_why *why) {
     rt_err err = config->has_tls ? rt_tls_context_open(&config->tls, true, &tls, why) : RT_OK;
     if (err) return rt_why_prefix(why, err, "TLS (tlsKeyStore, tlsTrustStore)");
     bookie_node_address(address, values->listening_interface, values->port);
-    node->server_events.space = space_tell;
+    node->server_events.space = disk_space_report;
     const struct bookie_server_options options = {.listen = address,
                                                   .frame_size_max = (size_t)values->frame_size_max,
                                                   .events = &node->server_events,
@@ -64,7 +64,7 @@ static rt_err server_open(struct bookie_node *node, struct rt_why *why) {
 
 // REGISTRATION
 
-static void registered(struct bookie_registrar_events *events, bool read_only) {
+static void on_registered(struct bookie_registrar_events *events, bool read_only) {
     struct bookie_node *node = rt_container_of(events, struct bookie_node, registrar_events);
     (void)read_only;
     bookie_node_mode_changes_reply(node);
@@ -82,7 +82,7 @@ static void registration_lost(struct bookie_registrar_events *events) {
     (void)events;  // clients keep their connections, and the registrar registers again
 }
 
-static void drained(struct bookie_registrar_events *events, bool is_drained) {
+static void on_drain_changed(struct bookie_registrar_events *events, bool is_drained) {
     struct bookie_node *node = rt_container_of(events, struct bookie_node, registrar_events);
     node->is_drained = is_drained;
     bookie_node_apply_read_only(node);
@@ -94,7 +94,7 @@ static void registration_failed(struct bookie_registrar_events *events, rt_err e
 }
 
 // The data of the registration: clients connect to the endpoint with protocol bookie-rpc.
-static void info_make(const struct bookie_node *node, struct rt_buf *out) {
+static void info_encode(const struct bookie_node *node, struct rt_buf *out) {
     const struct rt_bytes tls = RT_BYTES_LITERAL("tls");
     const struct proto_bookie_endpoint endpoints[] = {
         {.id = RT_BYTES_LITERAL("bookie"),
@@ -137,13 +137,13 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
 
 static void info_publish(struct bookie_node *node) {
     struct rt_buf info = {0};
-    info_make(node, &info);
+    info_encode(node, &info);
     bookie_registrar_set_info(node->registrar, rt_buf_bytes(&info));
     rt_buf_fini(&info);
 }
 
 // Reads the earliest expiry of the TLS certificates. Returns whether it has changed.
-static bool certificate_end_read(struct bookie_node *node) {
+static bool certificate_expiry_update(struct bookie_node *node) {
     struct rt_buf end = {0};
     rt_tls_first_end_print(&end);
     const char *text = end.size ? (const char *)end.data : "";
@@ -153,22 +153,22 @@ static bool certificate_end_read(struct bookie_node *node) {
     return is_new;
 }
 
-void bookie_node_registration_review(struct bookie_node *node) {
+void bookie_node_registration_refresh(struct bookie_node *node) {
     if (!node->served || node->closed || node->has_failed) return;
     const bool has_changed =
         node->options.has_own_process &&
-        rt_scarcity_follow(&node->scarcity, node->machine->metrics, rt_loop_now(node->loop));
-    if (certificate_end_read(node) || has_changed) info_publish(node);
+        rt_scarcity_update(&node->scarcity, node->machine->metrics, rt_loop_now(node->loop));
+    if (certificate_expiry_update(node) || has_changed) info_publish(node);
 }
 
 static rt_err register_start(struct bookie_node *node, struct rt_why *why) {
     const struct bookie_config *config = node->options.config;
     struct rt_buf info = {0};
-    certificate_end_read(node);
-    info_make(node, &info);
-    node->registrar_events = (struct bookie_registrar_events){.registered = registered,
+    certificate_expiry_update(node);
+    info_encode(node, &info);
+    node->registrar_events = (struct bookie_registrar_events){.registered = on_registered,
                                                               .lost = registration_lost,
-                                                              .drained = drained,
+                                                              .drained = on_drain_changed,
                                                               .failed = registration_failed};
     const struct bookie_registrar_options options = {.servers = config->servers,
                                                      .security = config->security,
@@ -185,7 +185,7 @@ static rt_err register_start(struct bookie_node *node, struct rt_why *why) {
     return err;
 }
 
-static struct meta_client *damage_client(struct meta_damage_sender *sender) {
+static struct meta_client *damage_meta_client(struct meta_damage_sender *sender) {
     struct bookie_node *node = rt_container_of(sender, struct bookie_node, damage_sender);
     return bookie_registrar_client(node->registrar);
 }
@@ -196,12 +196,12 @@ static struct meta_client *damage_client(struct meta_damage_sender *sender) {
 // Polled because the doubt is a flag in the store of each shard, on other loops.
 enum { DOUBT_POLL_MS = 250 };
 
-static void doubt_read(struct bookie_visit *visit, struct bookie_shard *shard) {
+static void doubt_flag_read(struct bookie_visit *visit, struct bookie_shard *shard) {
     if (shard->store && (bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_IN_DOUBT))
         visit->node->has_seen_doubt = true;
 }
 
-static void doubt_visited(struct bookie_visit *visit) {
+static void on_doubt_polled(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     if (node->closed || node->has_failed) return;
     if (node->has_seen_doubt || !node->served)
@@ -210,23 +210,23 @@ static void doubt_visited(struct bookie_visit *visit) {
     info_publish(node);
 }
 
-static void doubt_look(struct rt_timer *timer) {
+static void doubt_poll_fire(struct rt_timer *timer) {
     struct bookie_node *node = rt_container_of(timer, struct bookie_node, doubt_timer);
     node->has_seen_doubt = false;
-    node->doubt_visit = (struct bookie_visit){.at_shard = doubt_read, .done = doubt_visited};
+    node->doubt_visit = (struct bookie_visit){.at_shard = doubt_flag_read, .done = on_doubt_polled};
     bookie_node_visit(node, &node->doubt_visit);
 }
 
-static void doubt_follow(struct bookie_node *node) {
+static void doubt_poll_start(struct bookie_node *node) {
     node->is_in_doubt = true;
-    rt_timer_init(&node->doubt_timer, node->loop, doubt_look, "bookie.doubt");
+    rt_timer_init(&node->doubt_timer, node->loop, doubt_poll_fire, "bookie.doubt");
     rt_timer_after(&node->doubt_timer, DOUBT_POLL_MS * RT_NS_PER_MS);
 }
 
 // STARTING
 
 static void upkeep_open(struct bookie_visit *visit, struct bookie_shard *shard) {
-    doubt_read(visit, shard);
+    doubt_flag_read(visit, shard);
     bookie_shard_upkeep_open(shard);
 }
 
@@ -235,13 +235,13 @@ static void upkeep_opened(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     struct rt_why why = {{0}};
     if (node->closed || node->has_failed) return;
-    if (node->has_seen_doubt) doubt_follow(node);
+    if (node->has_seen_doubt) doubt_poll_start(node);
     rt_err err = server_open(node, &why);
     if (!err) err = register_start(node, &why);
     if (err) return bookie_node_fail(node, err, why.text);
     node->phase = BOOKIE_RUNNING;
     bookie_epoch_start(node);
-    node->damage_sender.client = damage_client;
+    node->damage_sender.client = damage_meta_client;
     meta_damage_sender_start(&node->damage_sender, node->loop, node->damage,
                              node->options.config->root);
     node->metrics =
@@ -250,13 +250,13 @@ static void upkeep_opened(struct bookie_visit *visit) {
 }
 
 // Does nothing. It is set as `at_loop` because such a visit ends only after all earlier visits.
-static void loop_pass(struct bookie_visit *visit, struct rt_loop *loop) {
+static void loop_visit_noop(struct bookie_visit *visit, struct rt_loop *loop) {
     (void)visit, (void)loop;
 }
 
 void bookie_node_storage_opened(struct bookie_node *node) {
     bookie_node_apply_read_only(node);
-    node->upkeep_start =
-        (struct bookie_visit){.at_shard = upkeep_open, .at_loop = loop_pass, .done = upkeep_opened};
+    node->upkeep_start = (struct bookie_visit){
+        .at_shard = upkeep_open, .at_loop = loop_visit_noop, .done = upkeep_opened};
     bookie_node_visit(node, &node->upkeep_start);
 }

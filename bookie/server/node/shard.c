@@ -65,7 +65,7 @@ void bookie_shard_report_lost(struct bookie_shard *shard, const char *what) {
 
 // OPENING
 
-static void open_run(struct rt_task *task) {
+static void shard_open_task(struct rt_task *task) {
     bookie_shard_storage_open(rt_container_of(task, struct bookie_shard, open));
 }
 
@@ -77,12 +77,12 @@ struct bookie_shard *bookie_shard_open(struct rt_loop *loop,
     shard->options = *options;
     bookie_shard_config(options->config, options->index, options->count, &shard->arena,
                         &shard->config);
-    rt_task_init(&shard->open, open_run, "bookie.shard_open");
+    rt_task_init(&shard->open, shard_open_task, "bookie.shard_open");
     rt_post(loop, &shard->open);
     return shard;
 }
 
-// CLOSING: closes one part after the other. close_run() runs after each and closes the next.
+// CLOSING: closes one part after the other. close_continue() runs after each and closes the next.
 
 void bookie_shard_stop(struct bookie_shard *shard) {
     assert(!shard->is_stopped);
@@ -119,7 +119,7 @@ static bool watermark_close(struct bookie_shard *shard, struct bookie_watermark_
 }
 
 // The journals are closed last, because the store's final flush needs their marks.
-static void close_run(struct rt_task *task) {
+static void close_continue(struct rt_task *task) {
     struct bookie_shard *shard = rt_container_of(task, struct bookie_shard, close);
     struct bookie_core *core = shard->core;
     struct bookie_store *store = shard->store;
@@ -141,7 +141,7 @@ static void close_run(struct rt_task *task) {
 }
 
 void bookie_shard_close(struct bookie_shard *shard) {
-    rt_task_init(&shard->close, close_run, "bookie.shard_close");
+    rt_task_init(&shard->close, close_continue, "bookie.shard_close");
     rt_post(shard->loop, &shard->close);
 }
 

@@ -4,7 +4,7 @@
 
 // BACK ON THE SHARD'S LOOP
 
-static void settled_arrived(struct rt_task *task) {
+static void on_settled_notice(struct rt_task *task) {
     struct bookie_repair_relay *relay = rt_container_of(task, struct bookie_repair_relay, settled);
     if (relay->request) relay->request->settled(relay->request);
 }
@@ -24,7 +24,7 @@ static void result_arrived(struct rt_task *task) {
 
 // ON THE BOOKIE'S LOOP
 
-static void next_run(struct bookie_repair_queue *queue) {
+static void next_repair_start(struct bookie_repair_queue *queue) {
     if (queue->running || rt_list_is_empty(&queue->waiting)) return;
     queue->running =
         rt_container_of(rt_list_pop_front(&queue->waiting), struct bookie_repair_relay, link);
@@ -35,7 +35,7 @@ static void copy_settled(struct bookie_repair_request *copy) {
     struct bookie_repair_relay *relay = rt_container_of(copy, struct bookie_repair_relay, copy);
     if (relay->is_settled) return;
     relay->is_settled = true;
-    rt_task_init(&relay->settled, settled_arrived, "bookie.repair_settled");
+    rt_task_init(&relay->settled, on_settled_notice, "bookie.repair_settled");
     rt_post(relay->loop, &relay->settled);
 }
 
@@ -47,14 +47,14 @@ static void copy_done(struct bookie_repair_request *copy, rt_err err) {
     relay->err = err;
     rt_task_init(&relay->trip, result_arrived, "bookie.repair_done");
     rt_post(relay->loop, &relay->trip);
-    next_run(queue);
+    next_repair_start(queue);
 }
 
 static void request_arrived(struct rt_task *task) {
     struct bookie_repair_relay *relay = rt_container_of(task, struct bookie_repair_relay, trip);
     if (relay->queue->is_stopped) return;
     rt_list_push_back(&relay->queue->waiting, &relay->link);
-    next_run(relay->queue);
+    next_repair_start(relay->queue);
 }
 
 void bookie_repair_queue_init(struct bookie_repair_queue *queue, struct rt_loop *loop,
@@ -72,7 +72,7 @@ void bookie_repair_queue_stop(struct bookie_repair_queue *queue) {
 
 // ON THE SHARD'S LOOP
 
-static void relay_run(struct bookie_repairer *base, struct bookie_repair_request *request) {
+static void relay_submit(struct bookie_repairer *base, struct bookie_repair_request *request) {
     struct bookie_repair_relay *relay = rt_container_of(base, struct bookie_repair_relay, base);
     assert(!relay->request);
     relay->request = request;
@@ -84,7 +84,7 @@ static void relay_run(struct bookie_repairer *base, struct bookie_repair_request
     rt_post(relay->queue->loop, &relay->trip);
 }
 
-static void relay_forget(struct bookie_repairer *base, struct bookie_repair_request *request) {
+static void relay_cancel(struct bookie_repairer *base, struct bookie_repair_request *request) {
     struct bookie_repair_relay *relay = rt_container_of(base, struct bookie_repair_relay, base);
     assert(relay->request == request);
     relay->request = NULL;
@@ -93,5 +93,5 @@ static void relay_forget(struct bookie_repairer *base, struct bookie_repair_requ
 void bookie_repair_relay_init(struct bookie_repair_relay *relay, struct rt_loop *loop,
                               struct bookie_repair_queue *queue) {
     *relay = (struct bookie_repair_relay){
-        .base = {.run = relay_run, .forget = relay_forget}, .loop = loop, .queue = queue};
+        .base = {.run = relay_submit, .forget = relay_cancel}, .loop = loop, .queue = queue};
 }

@@ -6,15 +6,15 @@
 
 #include "bookie/server/node/node_internal.h"
 
-static void next_stop(struct rt_task *task);
+static void visit_continue(struct rt_task *task);
 
-static void stop_reached(struct rt_task *task) {
+static void visit_callback_call(struct rt_task *task) {
     struct bookie_visit *visit = rt_container_of(task, struct bookie_visit, task);
     if (visit->shard)
         visit->at_shard(visit, visit->shard);
     else
         visit->at_loop(visit, rt_loop_current());
-    rt_task_init(task, next_stop, "bookie.visit");
+    rt_task_init(task, visit_continue, "bookie.visit");
     rt_post(visit->node->loop, task);
 }
 
@@ -26,11 +26,11 @@ static void visit_end(struct bookie_visit *visit) {
     rt_defer(node->loop, &node->part_closed);
 }
 
-static void next_stop(struct rt_task *task) {
+static void visit_continue(struct rt_task *task) {
     struct bookie_visit *visit = rt_container_of(task, struct bookie_visit, task);
     const struct bookie_node *node = visit->node;
     unsigned loop_count = node->shard_count > 1 ? node->machine->loop_count : 1;
-    rt_task_init(task, stop_reached, "bookie.visit");
+    rt_task_init(task, visit_callback_call, "bookie.visit");
     if (visit->shards_seen < node->shard_count) {
         visit->shard = node->shards[visit->shards_seen++];
         rt_post(visit->shard->loop, task);
@@ -47,6 +47,6 @@ void bookie_node_visit(struct bookie_node *node, struct bookie_visit *visit) {
     node->visits++;
     visit->node = node;
     visit->shards_seen = visit->loops_seen = 0;
-    rt_task_init(&visit->task, next_stop, "bookie.visit");
+    rt_task_init(&visit->task, visit_continue, "bookie.visit");
     rt_defer(node->loop, &visit->task);
 }

@@ -34,7 +34,7 @@ unsigned bookie_node_shards_wanted(const struct bookie_node *node) {
     return wanted > stored ? wanted : stored;
 }
 
-static void count_explain(const struct bookie_node *node) {
+static void shard_count_log(const struct bookie_node *node) {
     unsigned given = (unsigned)node->options.config->values.shards;
     if (given && given < node->shards_wanted)
         rt_log_warn("bookie", "geminga.bookieShards cannot lower the number of shards shards=%u",
@@ -50,7 +50,7 @@ static void count_explain(const struct bookie_node *node) {
 // OPENING
 
 // Opens the shards of the rule that are not open yet.
-static void missing_open(struct bookie_node *node, bool are_added) {
+static void missing_shards_open(struct bookie_node *node, bool are_added) {
     unsigned count = bookie_shard_count(&node->cookies.rule);
     struct bookie_shard_options options = {
         .bookie_loop = node->loop,
@@ -95,7 +95,7 @@ static void shards_add(struct bookie_node *node) {
     bookie_shard_rule_grow(&node->cookies.rule, from, node->shards_wanted);
     if (!rule_store(node)) return;
     rt_log_info("bookie", "shards added shards=%u from_ledger=%" PRId64, node->shards_wanted, from);
-    missing_open(node, true);
+    missing_shards_open(node, true);
 }
 
 static void shard_ready(struct bookie_shard_events *events, int64_t last_ledger) {
@@ -118,7 +118,7 @@ static void shard_starved(struct bookie_shard_events *events, bool is_starved) {
         node->shards_starved++;
     else
         node->shards_starved--;
-    bookie_node_starved(node);
+    bookie_node_on_starved(node);
 }
 
 static void shard_failed(struct bookie_shard_events *events, rt_err err, const char *what) {
@@ -135,7 +135,7 @@ static void shard_closed(struct bookie_shard_events *events) {
     if (++node->shards_closed == node->shard_count) rt_defer(node->loop, &node->part_closed);
 }
 
-static struct meta_client *shard_metadata(struct bookie_shard_events *events) {
+static struct meta_client *shard_meta_client(struct bookie_shard_events *events) {
     const struct bookie_node *node = node_of(events);
     return node->registrar ? bookie_registrar_client(node->registrar) : NULL;
 }
@@ -146,13 +146,13 @@ void bookie_node_shards_open(struct bookie_node *node) {
                                                       .failed = shard_failed,
                                                       .lost = shard_lost,
                                                       .closed = shard_closed,
-                                                      .metadata = shard_metadata};
+                                                      .metadata = shard_meta_client};
     node->last_ledger = -1;
-    count_explain(node);
+    shard_count_log(node);
     struct bookie_shard_rule *rule = &node->cookies.rule;
     if (bookie_cookies_are_empty(&node->cookies) && bookie_shard_count(rule) < node->shards_wanted)
         bookie_shard_rule_grow(rule, 0, node->shards_wanted);
-    if (rule_store(node)) missing_open(node, false);
+    if (rule_store(node)) missing_shards_open(node, false);
 }
 
 // CLOSING

@@ -83,13 +83,13 @@ static bool local_call(struct bookie_link *link, struct bookie_link_call *call) 
 
 // A CORE ON ANOTHER LOOP
 
-static void trip_end(struct bookie_link_call *call) {
+static void round_trip_end(struct bookie_link_call *call) {
     assert(call->trips > 0);
     if (--call->trips == 0) call->done(call);
 }
 
 static void answer_arrived(struct rt_task *task) {
-    trip_end(rt_container_of(task, struct bookie_link_call, trip));
+    round_trip_end(rt_container_of(task, struct bookie_link_call, trip));
 }
 
 static void remote_done(struct bookie_call *core_call) {
@@ -123,7 +123,7 @@ static void remote_call(struct bookie_link *link, struct bookie_link_call *call)
 }
 
 static void abandon_returned(struct rt_task *task) {
-    trip_end(rt_container_of(task, struct bookie_link_call, abandon));
+    round_trip_end(rt_container_of(task, struct bookie_link_call, abandon));
 }
 
 // The answer may be on its way back already.

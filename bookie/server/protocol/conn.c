@@ -238,7 +238,7 @@ const struct rt_conn_events bookie_conn_events = {
     .name = "bookkeeper",
     .on_frame = frame_arrived,
     .on_closed = stream_closed,
-    .on_secure = bookie_conn_secured,
+    .on_secure = bookie_conn_on_secured,
     .on_full = output_full,
     .on_drained = output_drained,
 };

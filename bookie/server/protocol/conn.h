@@ -91,7 +91,7 @@ void bookie_conn_wind_down(struct bookie_conn *conn);  // the server is closing
 
 // access.c
 bool bookie_server_is_open_to_all(const struct bookie_server *server);
-void bookie_conn_secured(struct rt_conn *stream);  // the handshake of TLS is complete
+void bookie_conn_on_secured(struct rt_conn *stream);  // the handshake of TLS is complete
 void bookie_conn_refusal_log(struct bookie_conn *conn);
 
 // answer.c

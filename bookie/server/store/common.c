@@ -13,7 +13,7 @@ static size_t half_bytes(const struct bookie_cache_half *half) {
 
 // Returns whether slices hold more than a quarter of the budget. A journal's memory has no budget,
 // because the journal limits it.
-static bool is_tight(const struct bookie_store *store, const struct rt_budget *budget) {
+static bool is_budget_tight(const struct bookie_store *store, const struct rt_budget *budget) {
     if (!budget) return false;
     size_t used = rt_budget_used(budget);
     size_t own = budget == &store->read_budget
@@ -26,7 +26,8 @@ static bool is_tight(const struct bookie_store *store, const struct rt_budget *b
 // segment or extent in memory. Large ones are copied too if memory is tight.
 struct rt_slice bookie_store_slice(struct bookie_store *store, struct rt_slab *slab,
                                    struct rt_bytes body) {
-    if (body.size < COPY_BELOW || body.size < slab->capacity / 64 || is_tight(store, slab->budget))
+    if (body.size < COPY_BELOW || body.size < slab->capacity / 64 ||
+        is_budget_tight(store, slab->budget))
         return rt_slice_copy(rt_loop_slabs(store->loop), &store->machine->budget, body);
     return rt_slice_of_slab(slab, (size_t)(body.data - slab->data), body.size);
 }
@@ -71,7 +72,7 @@ void bookie_flush_retry(struct bookie_store *store) {
 #define COPY_DELAY_MAX_NS (250 * RT_NS_PER_MS)
 enum { COPY_DELAY_FACTOR = 3 };
 
-uint64_t bookie_store_step_spend(struct bookie_store *store, uint64_t begun_ns) {
+uint64_t bookie_store_pace_charge(struct bookie_store *store, uint64_t begun_ns) {
     uint64_t now_ns = rt_loop_clock(store->loop);
     bookie_pace_spend(&store->pace, begun_ns, now_ns);
     return store->closed ? 0 : bookie_pace_wait_ns(&store->pace, now_ns);
@@ -79,7 +80,7 @@ uint64_t bookie_store_step_spend(struct bookie_store *store, uint64_t begun_ns) 
 
 uint64_t bookie_store_pace_add(struct bookie_store *store, uint64_t took_ns, bool is_copy) {
     uint64_t now_ns = rt_loop_now(store->loop);
-    if (!is_copy) bookie_pace_note_add(&store->pace, now_ns, took_ns);
+    if (!is_copy) bookie_pace_record_add(&store->pace, now_ns, took_ns);
     if (!is_copy || !bookie_pace_is_slow(&store->pace, now_ns)) return 0;
     uint64_t delay_ns = bookie_pace_wait_ns(&store->pace, now_ns) + COPY_DELAY_FACTOR * took_ns;
     return delay_ns < COPY_DELAY_MAX_NS ? delay_ns : COPY_DELAY_MAX_NS;

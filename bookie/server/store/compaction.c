@@ -80,7 +80,7 @@ static void mostly_dead_direct_files_retire(struct bookie_store *store, unsigned
         direct->is_retired = live_percent(file) <= live_percent_max;
         if (direct->is_retired) bookie_flush_soon(store);
     }
-    bookie_direct_files_tidy(store);
+    bookie_direct_files_end_unusable(store);
 }
 
 // Files that are being written cannot be compacted, and at a low write rate would keep up to
@@ -123,7 +123,7 @@ bool bookie_store_retirement_advance(struct bookie_store *store) {
     rt_list_each (link, &store->direct.files)
         has_retired |= rt_container_of(link, struct bookie_direct_file, link)->is_retired;
     if (!has_retired) return false;
-    bookie_direct_files_tidy(store);
+    bookie_direct_files_end_unusable(store);
     bookie_flush_soon(store);
     return true;
 }
@@ -460,7 +460,7 @@ static bool pause_starts(struct bookie_compaction *c) {
     c->seen_before = c->scan.seen_bytes;
     c->paced_bytes = written;
     uint64_t pause_ns = c->op->bytes_per_s ? bytes * RT_NS_PER_S / c->op->bytes_per_s : 0;
-    uint64_t wait_ns = bookie_store_step_spend(c->store, c->step_begun_ns);
+    uint64_t wait_ns = bookie_store_pace_charge(c->store, c->step_begun_ns);
     if (wait_ns > pause_ns && !bookie_dirs_need_space(c->store)) pause_ns = wait_ns;
     if (pause_ns) rt_timer_after(&c->pause, pause_ns);
     return pause_ns > 0;

@@ -2,7 +2,7 @@
 
 enum { SKIPPED_MAX = 128, FAILURES_MAX = 16, SAMPLE_INTERVAL = 16 };
 
-static unsigned place_of(int64_t ledger) {
+static unsigned slot_of(int64_t ledger) {
     uint64_t mixed = (uint64_t)ledger * UINT64_C(0x9e3779b97f4a7c15);
     return (unsigned)(mixed >> 32) % BOOKIE_COMPRESSION_PLACES;
 }
@@ -12,17 +12,17 @@ static bool is_sampled(const struct bookie_compression *compression,
     return !skip->has_shrunk && compression->failures == FAILURES_MAX;
 }
 
-bool bookie_compression_try(struct bookie_compression *compression, int64_t ledger) {
-    struct bookie_incompressible *skip = &compression->places[place_of(ledger)];
+bool bookie_compression_should_try(struct bookie_compression *compression, int64_t ledger) {
+    struct bookie_incompressible *skip = &compression->places[slot_of(ledger)];
     if (skip->left == 0)
         return !is_sampled(compression, skip) || ++compression->candidates % SAMPLE_INTERVAL == 0;
     skip->left--;
     return false;
 }
 
-void bookie_compression_note(struct bookie_compression *compression, int64_t ledger,
-                             bool has_shrunk) {
-    struct bookie_incompressible *skip = &compression->places[place_of(ledger)];
+void bookie_compression_record(struct bookie_compression *compression, int64_t ledger,
+                               bool has_shrunk) {
+    struct bookie_incompressible *skip = &compression->places[slot_of(ledger)];
     if (has_shrunk && !skip->has_shrunk) compression->failures = 0;
     if (!has_shrunk && compression->failures < FAILURES_MAX) compression->failures++;
     if (has_shrunk)
@@ -34,6 +34,6 @@ void bookie_compression_note(struct bookie_compression *compression, int64_t led
 }
 
 bool bookie_compression_is_likely(const struct bookie_compression *compression, int64_t ledger) {
-    const struct bookie_incompressible *skip = &compression->places[place_of(ledger)];
+    const struct bookie_incompressible *skip = &compression->places[slot_of(ledger)];
     return skip->extents == 0 && !is_sampled(compression, skip);
 }

@@ -98,7 +98,7 @@ static void run_flushed(struct bookie_flush_op *op, rt_err err) {
 
 // Leaves a run that cannot be written to the flush of its half of the write cache, which writes all
 // entries not marked as placed. If that flush has begun, it is still waiting for this run.
-static void run_strand(struct bookie_store *store, struct bookie_direct_run *run) {
+static void run_defer_to_flush(struct bookie_store *store, struct bookie_direct_run *run) {
     store->direct.run_count[run->half]--;
     if (store->failure) return run_complete(run, store->failure);
     rt_list_push_back(&store->direct.stranded, &run->link);
@@ -119,13 +119,13 @@ rt_err bookie_store_await_flush(struct bookie_store *store, struct bookie_journa
     run->first_op = op;
     op->next = NULL;
     store->direct.run_count[run->half]++;
-    run_strand(store, run);
+    run_defer_to_flush(store, run);
     return RT_OK;
 }
 
-static void batch_strand(struct bookie_store *store, struct bookie_direct_batch *batch) {
+static void batch_defer_to_flush(struct bookie_store *store, struct bookie_direct_batch *batch) {
     while (!rt_list_is_empty(&batch->runs))
-        run_strand(store, run_at(rt_list_pop_front(&batch->runs)));
+        run_defer_to_flush(store, run_at(rt_list_pop_front(&batch->runs)));
 }
 
 void bookie_direct_stranded_fail(struct bookie_store *store) {
@@ -140,7 +140,7 @@ void bookie_direct_stranded_fail(struct bookie_store *store) {
 
 static void batch_written(struct rt_file_op *op, rt_err err);
 
-static void piece_write(struct bookie_store *store, size_t offset) {
+static void batch_piece_write(struct bookie_store *store, size_t offset) {
     struct bookie_direct *direct = &store->direct;
     const struct bookie_direct_batch *batch = direct->writing;
     size_t size = batch->size - offset;
@@ -152,7 +152,7 @@ static void piece_write(struct bookie_store *store, size_t offset) {
 
 // Returns the most bytes to write at once. Only a large entry makes a batch large enough to be
 // split, and few simulations have one, so they also split at random.
-static size_t piece_bytes(const struct bookie_store *store) {
+static size_t write_size_max(const struct bookie_store *store) {
     if (rt_machine_chance(store->machine, "direct.pieces", PAGE_PIECES_PER_MILLION))
         return RT_FILE_ALIGN;
     bool is_large = store->direct.writing->size > BATCH_BYTES + RUN_BYTES;
@@ -166,12 +166,12 @@ static void write_begin(struct bookie_store *store) {
     direct->next = NULL;
     if (batch->file->has_rest) {
         if (batch->half != batch->file->failed_half) batch->file->has_batch[batch->half] = false;
-        return batch_strand(store, batch);
+        return batch_defer_to_flush(store, batch);
     }
     direct->writing = batch;
-    direct->piece_bytes = piece_bytes(store);
+    direct->piece_bytes = write_size_max(store);
     direct->other_puts = 0;
-    piece_write(store, 0);
+    batch_piece_write(store, 0);
 }
 
 // Called when a write of the batch ends. The next batch is already being written when this batch's
@@ -182,19 +182,19 @@ static void batch_written(struct rt_file_op *op, rt_err err) {
     struct bookie_store *store = store_of(direct);
     struct bookie_direct_batch *batch = direct->writing;
     size_t written = (size_t)(direct->part.data - batch->memory) + direct->part.size;
-    if (!err && written < batch->size) return piece_write(store, written);
+    if (!err && written < batch->size) return batch_piece_write(store, written);
     direct->writing = NULL;
     rt_flush_later(store->loop, &direct->turn_end);
     if (err) {
         bookie_direct_file_fail(store, batch, err);
-        return batch_strand(store, batch);
+        return batch_defer_to_flush(store, batch);
     }
     write_begin(store);
     batch->file->durable_end[batch->half] = batch->offset + batch->size;
     batch->file->synced_end = batch->offset + batch->size;
     bookie_watermark_report(store);
     store->stats.direct_bytes += batch->size;
-    bookie_direct_place(store, batch);
+    bookie_direct_set_locations(store, batch);
     while (!rt_list_is_empty(&batch->runs)) {
         direct->run_count[batch->half]--;
         run_complete(run_at(batch->runs.next), RT_OK);
@@ -215,7 +215,7 @@ static void encode_run(struct rt_work *work) {
     bookie_direct_encode(store_of(direct), direct->next);
 }
 
-static void encode_ran(struct rt_work *work) {
+static void on_encode_done(struct rt_work *work) {
     struct bookie_direct *direct = rt_container_of(work, struct bookie_direct, work);
     batch_encoded(store_of(direct));
     rt_flush_later(store_of(direct)->loop, &direct->turn_end);
@@ -263,7 +263,7 @@ static void batch_begin(struct bookie_store *store) {
     struct bookie_direct_batch *batch = &direct->batches[direct->writing == &direct->batches[0]];
     size_t size = batch_fill(store, batch);
     batch->file = bookie_direct_file_choose(store, size);
-    if (!batch->file) return batch_strand(store, batch);
+    if (!batch->file) return batch_defer_to_flush(store, batch);
     batch->file->has_batch[batch->half] = true;
     batch->offset = batch->file->end;
     batch->generation = bookie_direct_generation(batch->generation, store->state.owner,
@@ -271,7 +271,8 @@ static void batch_begin(struct bookie_store *store) {
     batch_reserve(batch, size);
     direct->next = batch;
     if (needs_worker(store, batch))
-        return rt_work_submit(&direct->work, store->loop, encode_run, encode_ran, "store.direct");
+        return rt_work_submit(&direct->work, store->loop, encode_run, on_encode_done,
+                              "store.direct");
     bookie_direct_encode(store, batch);
     batch_encoded(store);
 }
@@ -290,7 +291,7 @@ static bool is_frozen_written(const struct bookie_store *store) {
            !(direct->next && direct->next->file->has_rest);
 }
 
-static void turn_ended(struct rt_flush *turn_end) {
+static void on_loop_turn_end(struct rt_flush *turn_end) {
     struct bookie_direct *direct = rt_container_of(turn_end, struct bookie_direct, turn_end);
     struct bookie_store *store = store_of(direct);
     write_begin(store);
@@ -311,10 +312,10 @@ void bookie_direct_init(struct bookie_store *store) {
     rt_list_init(&direct->stranded);
     rt_list_init(&direct->files);
     for (unsigned i = 0; i < 2; i++) rt_list_init(&direct->batches[i].runs);
-    rt_flush_init(&direct->turn_end, turn_ended, "store.direct");
+    rt_flush_init(&direct->turn_end, on_loop_turn_end, "store.direct");
 }
 
-bool bookie_direct_is_quiet(const struct bookie_store *store) {
+bool bookie_direct_is_idle(const struct bookie_store *store) {
     const struct bookie_direct *direct = &store->direct;
     return direct->run_count[0] == 0 && direct->run_count[1] == 0 && !direct->creation &&
            !direct->turn_end.queued && rt_list_is_empty(&direct->stranded);

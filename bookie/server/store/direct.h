@@ -118,7 +118,7 @@ struct bookie_direct {
 
 void bookie_direct_init(struct bookie_store *store);
 void bookie_direct_fini(struct bookie_store *store);  // closes the files, so it blocks
-bool bookie_direct_is_quiet(const struct bookie_store *store);
+bool bookie_direct_is_idle(const struct bookie_store *store);
 // Adds an entry of the active half to `run`, or to a new run if `run` is NULL or cannot take it.
 void bookie_direct_add(struct bookie_store *store, struct bookie_direct_run *run,
                        struct bookie_ledger *ledger, int64_t entry, struct bookie_journal_op *op);
@@ -138,7 +138,8 @@ static inline bool bookie_direct_is_last(uint64_t generation) {
 }
 void bookie_direct_encode(struct bookie_store *store, struct bookie_direct_batch *batch);
 // Marks the entries of a durable batch as placed, unless they were replaced or deleted since.
-void bookie_direct_place(struct bookie_store *store, const struct bookie_direct_batch *batch);
+void bookie_direct_set_locations(struct bookie_store *store,
+                                 const struct bookie_direct_batch *batch);
 
 // FILES (direct_files.c)
 
@@ -146,13 +147,13 @@ struct bookie_direct_file *bookie_direct_file_add(struct bookie_store *store,
                                                   const struct bookie_file_record *record);
 // Whether a file has room for the queue and `size` more bytes. Starts the creation of the next file
 // when it will be needed.
-bool bookie_direct_has_room(struct bookie_store *store, size_t size);
+bool bookie_direct_has_capacity(struct bookie_store *store, size_t size);
 // Ends the files that should not get a batch of this size. Returns the file for it, or NULL.
 struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store, size_t size);
 void bookie_direct_file_fail(struct bookie_store *store, const struct bookie_direct_batch *batch,
                              rt_err err);
 // Ends the files that are to get no further entries, unless runs are waiting.
-void bookie_direct_files_tidy(struct bookie_store *store);
+void bookie_direct_files_end_unusable(struct bookie_store *store);
 void bookie_direct_files_end(struct bookie_store *store);  // all of them; no run may wait
 bool bookie_direct_needs_flush(const struct bookie_store *store);
 // Describes the file for the commit of the current flush. Needs the index lock.

@@ -43,8 +43,8 @@ static size_t item_count(const struct bookie_direct_run *run) {
 }
 
 // Returns how many of the items form the next extent.
-static size_t extent_count(const struct bookie_extent_item *items, size_t left,
-                           size_t extent_bytes) {
+static size_t extent_item_count(const struct bookie_extent_item *items, size_t left,
+                                size_t extent_bytes) {
     size_t count = 1, body_bytes = items[0].body.size;
     for (; count < left; count++) {
         body_bytes += items[count].body.size;
@@ -60,16 +60,16 @@ static void run_encode(struct bookie_store *store, struct bookie_direct_batch *b
     struct bookie_direct *direct = &store->direct;
     const struct bookie_extent_item *items = (const void *)run->items.data;
     for (size_t left = item_count(run), count; left > 0; left -= count, items += count) {
-        count = extent_count(items, left, store->extent_bytes);
+        count = extent_item_count(items, left, store->extent_bytes);
         bool is_last = count == left && run->link.next == &batch->runs;
         bool compress =
-            store->compress && bookie_compression_try(&direct->compression, run->ledger_id);
+            store->compress && bookie_compression_should_try(&direct->compression, run->ledger_id);
         size_t at = out->size;
         const struct bookie_extent_head head =
             bookie_extent_encode(run->ledger_id, batch->generation | is_last, items, count,
                                  compress, &direct->scratch, out);
         if (compress)
-            bookie_compression_note(&direct->compression, run->ledger_id, head.is_compressed);
+            bookie_compression_record(&direct->compression, run->ledger_id, head.is_compressed);
         const struct bookie_location location =
             bookie_location_of(&head, batch->file->id, batch->offset + at);
         rt_buf_append(&batch->locations, RT_BYTES(&location, sizeof(location)));
@@ -88,7 +88,8 @@ void bookie_direct_encode(struct bookie_store *store, struct bookie_direct_batch
 
 // AFTER THE SYNC
 
-void bookie_direct_place(struct bookie_store *store, const struct bookie_direct_batch *batch) {
+void bookie_direct_set_locations(struct bookie_store *store,
+                                 const struct bookie_direct_batch *batch) {
     const struct bookie_location *location = (const void *)batch->locations.data;
     assert(batch->half == store->active || store->flush.step == BOOKIE_FLUSH_DIRECT);
     rt_list_each (link, &batch->runs) {

@@ -72,19 +72,19 @@ static void creation_end(struct bookie_direct_creation *creation, rt_err err) {
     bookie_store_maybe_close(store);
 }
 
-static void state_list(struct bookie_state *state, uint64_t id) {
+static void state_file_add(struct bookie_state *state, uint64_t id) {
     assert(state->direct_count < BOOKIE_DIRECT_FILES_MAX);
     state->direct_files[state->direct_count++] = id;
 }
 
 // Called when the index write that lists the new file ends. After an error the write may have taken
 // effect anyway, so the file stays on the disk.
-static void listed(struct rt_kv_op *kv_op, rt_err err) {
+static void on_file_indexed(struct rt_kv_op *kv_op, rt_err err) {
     struct bookie_direct_creation *creation =
         rt_container_of(kv_op, struct bookie_direct_creation, kv_op);
     struct bookie_store *store = creation->store;
     if (!err) {
-        state_list(&store->state, creation->record.id);
+        state_file_add(&store->state, creation->record.id);
         bookie_files_add(&store->files, &creation->record);
         bookie_direct_file_add(store, &creation->record)->handle = creation->handle;
         creation->handle = NULL;
@@ -99,14 +99,14 @@ static void on_locked(struct bookie_index_waiter *waiter) {
         rt_container_of(waiter, struct bookie_direct_creation, waiter);
     struct bookie_store *store = creation->store;
     struct bookie_state state = store->state;
-    state_list(&state, creation->record.id);
+    state_file_add(&state, creation->record.id);
     creation->batch = rt_kv_batch_new(store->kv);
     bookie_index_put_state(creation->batch, &state);
     bookie_index_put_file(creation->batch, &creation->record);
-    bookie_index_commit(store, &creation->kv_op, creation->batch, listed);
+    bookie_index_commit(store, &creation->kv_op, creation->batch, on_file_indexed);
 }
 
-static void create_ran(struct rt_work *work) {
+static void on_file_created(struct rt_work *work) {
     struct bookie_direct_creation *creation =
         rt_container_of(work, struct bookie_direct_creation, work);
     rt_err err = creation->err ? creation->err : creation->store->failure;
@@ -126,7 +126,7 @@ static void creation_start(struct bookie_store *store) {
     creation->record = (struct bookie_file_record){
         .id = store->state.next_file++, .size = BOOKIE_FILE_HEADER, .dir = (uint32_t)dir};
     direct->creation = creation;
-    rt_work_submit(&creation->work, store->loop, create_run, create_ran, "store.direct");
+    rt_work_submit(&creation->work, store->loop, create_run, on_file_created, "store.direct");
 }
 
 // CHOOSING A FILE
@@ -141,8 +141,8 @@ static struct bookie_direct_file *file_after(struct bookie_store *store, struct 
 
 // Returns whether the file accepts a batch of `size` bytes. A file without batches accepts any
 // size.
-static bool file_takes(const struct bookie_store *store, const struct bookie_direct_file *file,
-                       size_t size) {
+static bool file_accepts(const struct bookie_store *store, const struct bookie_direct_file *file,
+                         size_t size) {
     const struct bookie_dir *dir = &store->dirs[file->dir];
     if (file->is_retired || dir->is_full || dir->has_failed) return false;
     return file->end == BOOKIE_FILE_HEADER || file->end + size <= store->file_bytes_max;
@@ -151,27 +151,27 @@ static bool file_takes(const struct bookie_store *store, const struct bookie_dir
 // Entries that were accepted are written to the last file even if it should get no more.
 struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store, size_t size) {
     struct bookie_direct_file *file = file_after(store, &store->direct.files), *next;
-    while (file && !file_takes(store, file, size) && (next = file_after(store, &file->link))) {
+    while (file && !file_accepts(store, file, size) && (next = file_after(store, &file->link))) {
         file->is_ended = true;
         file = next;
     }
     return file;
 }
 
-void bookie_direct_files_tidy(struct bookie_store *store) {
+void bookie_direct_files_end_unusable(struct bookie_store *store) {
     if (!rt_list_is_empty(&store->direct.queue)) return;
     rt_list_each (link, &store->direct.files) {
-        if (!file_takes(store, file_at(link), 0)) file_at(link)->is_ended = true;
+        if (!file_accepts(store, file_at(link), 0)) file_at(link)->is_ended = true;
     }
 }
 
-bool bookie_direct_has_room(struct bookie_store *store, size_t size) {
+bool bookie_direct_has_capacity(struct bookie_store *store, size_t size) {
     struct bookie_direct_file *file = file_after(store, &store->direct.files);
     struct bookie_direct_file *next = file ? file_after(store, &file->link) : NULL;
     size += store->direct.queue_bytes;
-    if (next && file_takes(store, next, 0)) return true;
-    bool has_room = file && file_takes(store, file, size);
-    if (!has_room) bookie_direct_files_tidy(store);
+    if (next && file_accepts(store, next, 0)) return true;
+    bool has_room = file && file_accepts(store, file, size);
+    if (!has_room) bookie_direct_files_end_unusable(store);
     if (!has_room || (!next && file->end + size > store->file_bytes_max / 2)) creation_start(store);
     return has_room;
 }

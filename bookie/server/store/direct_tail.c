@@ -36,7 +36,7 @@ static rt_err batches_read(struct bookie_direct_tail *tail, struct bookie_extent
     }
 }
 
-static rt_err damaged(uint64_t end, uint64_t durable_end, struct rt_why *why) {
+static rt_err damage_error_set(uint64_t end, uint64_t durable_end, struct rt_why *why) {
     return rt_why_set(why, RT_ECORRUPT,
                       "what follows byte %llu does not verify, but the file was durable up to byte "
                       "%llu: acknowledged entries are damaged",
@@ -51,7 +51,7 @@ static rt_err rest_check(const struct bookie_direct_tail *tail, struct bookie_ex
         rt_err err = extent_read(tail, scan, page, page);
         if (err == RT_ENOTFOUND) continue;
         if (err && err != RT_ECORRUPT) return rt_why_set(why, err, "%s", rt_err_text(err));
-        return damaged(end, page, why);
+        return damage_error_set(end, page, why);
     }
     return RT_OK;
 }
@@ -66,7 +66,7 @@ rt_err bookie_direct_tail_read_now(struct bookie_direct_tail *tail, const char *
     if (!err) err = rt_file_size_now(scan.file, &scan.end);
     if (err) rt_why_write(why, "%s", rt_err_text(err));
     if (!err) err = batches_read(tail, &scan, &end, why);
-    if (!err && end < durable_end) err = damaged(end, durable_end, why);
+    if (!err && end < durable_end) err = damage_error_set(end, durable_end, why);
     if (!err) err = rest_check(tail, &scan, end, why);
     bookie_extent_scan_close_now(&scan);
     return err ? rt_why_prefix(why, err, "%s", path) : RT_OK;

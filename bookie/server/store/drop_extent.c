@@ -17,7 +17,7 @@ struct dropping {
     rt_err err;
 };
 
-static void forget_end(struct dropping *dropping, rt_err err) {
+static void drop_end(struct dropping *dropping, rt_err err) {
     struct bookie_store *store = dropping->store;
     struct bookie_drop_op *op = dropping->op;
     bookie_index_unlock(store);
@@ -45,7 +45,7 @@ static void batch_written(struct rt_kv_op *kv_op, rt_err err) {
     if (err && err != RT_ENOSPACE) bookie_store_fail(store, err, "dropping an extent");
     if (!err && file) file->record = record_without(file, location);
     if (!err && ledger) bookie_reads_outdate(store, ledger);
-    forget_end(dropping, err);
+    drop_end(dropping, err);
 }
 
 static void extent_looked_up(struct rt_work *work) {
@@ -53,7 +53,7 @@ static void extent_looked_up(struct rt_work *work) {
     struct bookie_store *store = dropping->store;
     if (dropping->err || store->failure) {
         rt_err err = dropping->err == RT_ENOTFOUND ? RT_OK : dropping->err;
-        return forget_end(dropping, err ? err : store->failure);
+        return drop_end(dropping, err ? err : store->failure);
     }
     struct bookie_file *file = bookie_files_find(&store->files, dropping->location.file);
     dropping->batch = rt_kv_batch_new(store->kv);

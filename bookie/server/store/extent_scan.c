@@ -72,7 +72,7 @@ static rt_err padding_skip(struct bookie_extent_scan *scan) {
 
 // Checks whether the index contains the extent. If it does, its size is taken from the index,
 // because the header may be damaged.
-static rt_err is_live_read(struct bookie_extent_scan *scan, uint64_t *stored_size) {
+static rt_err liveness_look_up(struct bookie_extent_scan *scan, uint64_t *stored_size) {
     struct bookie_location location;
     const struct bookie_extent_head *head = &scan->head;
     *stored_size = head->stored_size;
@@ -104,7 +104,7 @@ static rt_err extent_read(struct bookie_extent_scan *scan) {
         return err;
     }
     uint64_t stored_size;
-    err = is_live_read(scan, &stored_size);
+    err = liveness_look_up(scan, &stored_size);
     if (err) return err == RT_ECORRUPT ? RT_EIO : err;  // an error of the index, not of the file
     err = bytes_read(scan, (size_t)stored_size);
     if (!err) err = extent_check(scan);
@@ -147,7 +147,7 @@ static uint64_t header_find(struct bookie_extent_scan *scan, uint64_t at) {
 
 // Returns the offset of the next header, assuming that the extent read last has this size, or 0 if
 // no header is there.
-static uint64_t header_behind(struct bookie_extent_scan *scan, uint32_t size) {
+static uint64_t next_header_offset(struct bookie_extent_scan *scan, uint32_t size) {
     scan->at = scan->offset + BOOKIE_EXTENT_HEADER + size;
     if (size == 0 || scan->at > scan->end || padding_skip(scan)) return 0;
     return header_find(scan, scan->at) == scan->at ? scan->at : 0;
@@ -156,11 +156,11 @@ static uint64_t header_behind(struct bookie_extent_scan *scan, uint32_t size) {
 // Moves past the damaged extent that was read last, if a size in its header leads to the next
 // header. For a compressed extent only the smaller size counts. If the header does not tell whether
 // it is compressed, and both sizes lead to a header, the extents between these two are unproven.
-static bool end_find(struct bookie_extent_scan *scan) {
+static bool extent_end_find(struct bookie_extent_scan *scan) {
     uint32_t sizes[2];
     bookie_extent_head_sizes(rt_buf_bytes(&scan->stored), sizes);
-    const uint64_t far = scan->head.is_compressed ? 0 : header_behind(scan, sizes[0]);
-    const uint64_t near = header_behind(scan, sizes[1]);
+    const uint64_t far = scan->head.is_compressed ? 0 : next_header_offset(scan, sizes[0]);
+    const uint64_t near = next_header_offset(scan, sizes[1]);
     scan->at = near ? near : far;
     if (scan->at < far && scan->unproven_end < far) scan->unproven_end = far;
     return scan->at != 0;
@@ -202,7 +202,7 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
             continue;
         }
         bool is_unproven = scan->offset < scan->unproven_end;
-        bool is_found = end_find(scan);
+        bool is_found = extent_end_find(scan);
         if (!is_found) scan->at = header_find(scan, scan->offset + 1);
         if (!is_found || is_unproven) scan->unproven_end = scan->at + BOOKIE_EXTENT_PLAIN_MAX;
     }
@@ -210,19 +210,20 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
 
 // READING AT A KNOWN LOCATION
 
-static bool head_is(const struct bookie_extent_head *head, const struct bookie_location *location) {
+static bool head_matches(const struct bookie_extent_head *head,
+                         const struct bookie_location *location) {
     return head->ledger == location->ledger && head->first == location->first &&
            head->last == location->last && head->generation == location->generation &&
            head->stored_size == location->stored_size;
 }
 
-static rt_err located_read(struct bookie_extent_scan *scan, const struct bookie_location *location,
-                           size_t size) {
+static rt_err extent_read_at(struct bookie_extent_scan *scan,
+                             const struct bookie_location *location, size_t size) {
     if (location->offset >= scan->end) return RT_ECORRUPT;
     rt_err err = bytes_read(scan, size);
     if (!err) err = bookie_extent_head_decode(rt_buf_bytes(&scan->stored), &scan->head);
     if (err) return err;
-    return head_is(&scan->head, location) ? extent_check(scan) : RT_ECORRUPT;
+    return head_matches(&scan->head, location) ? extent_check(scan) : RT_ECORRUPT;
 }
 
 rt_err bookie_extent_scan_read_now(struct bookie_extent_scan *scan,
@@ -231,7 +232,7 @@ rt_err bookie_extent_scan_read_now(struct bookie_extent_scan *scan,
     scan->at = scan->offset = location->offset;
     scan->is_live = true;
     rt_buf_clear(&scan->stored);
-    rt_err err = located_read(scan, location, size);
+    rt_err err = extent_read_at(scan, location, size);
     scan->seen_bytes += scan->stored.size;
     scan->at += size;
     if (err != RT_ECORRUPT) return err;

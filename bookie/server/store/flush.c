@@ -214,7 +214,7 @@ static enum bookie_flush_step filled(struct bookie_flush *flush) {
 }
 
 static enum bookie_flush_step wrote(struct bookie_flush *flush) {
-    (void)bookie_store_step_spend(flush->store, flush->write_begun_ns);  // pause_ns() asks again
+    (void)bookie_store_pace_charge(flush->store, flush->write_begun_ns);  // pause_ns() asks again
     flush->written_bytes += flush->part.size;
     if (!bookie_appender_wrote(&flush->appender, flush->part.size)) return BOOKIE_FLUSH_WRITE;
     flush->files[flush->file_count - 1].size = flush->appender.written;

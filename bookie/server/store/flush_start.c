@@ -5,7 +5,7 @@
 
 #include "bookie/server/store/store_internal.h"
 
-static bool mark_is_behind(struct bookie_mark mark, struct bookie_mark other) {
+static bool mark_is_after(struct bookie_mark mark, struct bookie_mark other) {
     if (mark.segment != other.segment) return mark.segment > other.segment;
     return mark.offset > other.offset;
 }
@@ -15,17 +15,17 @@ bool bookie_flush_is_needed(const struct bookie_store *store) {
     if (!rt_list_is_empty(&store->ledgers.dirty) || bookie_direct_needs_flush(store)) return true;
     for (unsigned i = 0; i < store->journal_count; i++) {
         struct bookie_mark mark = store->events->journal_end(store->events, i);
-        if (mark_is_behind(mark, store->state.marks[i])) return true;
+        if (mark_is_after(mark, store->state.marks[i])) return true;
     }
     return false;
 }
 
-static void marks_take(struct bookie_flush *flush) {
+static void marks_snapshot(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     memcpy(flush->marks, store->state.marks, sizeof(flush->marks));
     for (unsigned i = 0; i < store->journal_count; i++) {
         struct bookie_mark mark = store->events->journal_end(store->events, i);
-        if (mark_is_behind(mark, flush->marks[i])) flush->marks[i] = mark;
+        if (mark_is_after(mark, flush->marks[i])) flush->marks[i] = mark;
     }
 }
 
@@ -40,7 +40,7 @@ void bookie_flush_begin(struct bookie_flush *flush, bool is_now) {
     flush->file_count = 0;
     rt_buf_clear(&flush->locations);
     rt_list_splice(&flush->ops, &store->flush_ops);
-    marks_take(flush);
+    marks_snapshot(flush);
     bookie_ledgers_turn(store);
     store->halves[store->active].is_frozen = true;
     store->active ^= 1;

@@ -53,7 +53,7 @@ static void undo_now(struct bookie_flush *flush) {
     }
 }
 
-static void rests_cut_now(struct bookie_flush *flush) {
+static void tails_truncate_now(struct bookie_flush *flush) {
     for (unsigned i = 0; i < flush->file_count; i++) {
         const struct bookie_flush_file *file = &flush->files[i];
         if (!file->is_unlisted || !file->has_rest) continue;
@@ -64,10 +64,10 @@ static void rests_cut_now(struct bookie_flush *flush) {
     }
 }
 
-static void clear_now(struct bookie_flush *flush) {
+static void clean_up_now(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     bookie_cache_clear_keeping(&flush->garbage);
-    rests_cut_now(flush);
+    tails_truncate_now(flush);
     for (unsigned i = 0; i < store->dir_count; i++) {
         // Only for statistics and disk checks: on an error the old values remain.
         RT_IGNORE(rt_dir_space_now(store->machine, store->dirs[i].path, &flush->spaces[i]));
@@ -86,7 +86,7 @@ rt_err bookie_flush_work(struct bookie_flush *flush) {
         return rt_dir_sync_now(flush->store->machine, bookie_flush_dir(flush)->path);
     case BOOKIE_FLUSH_UNDO: undo_now(flush); return RT_OK;
     case BOOKIE_FLUSH_EXTENTS: bookie_flush_extents(flush); return RT_OK;
-    case BOOKIE_FLUSH_CLEAR: clear_now(flush); return RT_OK;
+    case BOOKIE_FLUSH_CLEAR: clean_up_now(flush); return RT_OK;
     case BOOKIE_FLUSH_WRITE:
         return rt_file_write_now(flush->appender.file, flush->appender.written, flush->part);
     case BOOKIE_FLUSH_SYNC: return rt_file_sync_now(flush->appender.file);

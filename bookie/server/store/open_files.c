@@ -25,8 +25,8 @@ struct comparison {
 
 // COMPARING
 
-static rt_err known_file(struct comparison *c, const char *path, struct bookie_file *file,
-                         struct leftover found) {
+static rt_err known_file_check(struct comparison *c, const char *path, struct bookie_file *file,
+                               struct leftover found) {
     if (file->is_seen)
         return rt_why_set(c->why, RT_ECORRUPT, "%s: the same file is in another directory", path);
     file->is_seen = true;
@@ -44,7 +44,7 @@ static rt_err known_file(struct comparison *c, const char *path, struct bookie_f
     return RT_OK;
 }
 
-static rt_err unknown_file(struct comparison *c, const char *path, struct leftover found) {
+static rt_err unknown_file_check(struct comparison *c, const char *path, struct leftover found) {
     const struct bookie_store *store = c->store;
     const struct bookie_direct_tail tail = {
         .machine = store->machine, .kv = store->kv, .owner = store->state.owner};
@@ -87,14 +87,14 @@ static rt_err dir_compare(struct comparison *c, unsigned index) {
         if (entry->is_dir || !bookie_file_name_parse(entry->name, &found.id)) continue;
         struct bookie_file *file = bookie_files_find(&store->files, found.id);
         char *path = bookie_file_path(dir->path, found.id);
-        err = file ? known_file(c, path, file, found) : unknown_file(c, path, found);
+        err = file ? known_file_check(c, path, file, found) : unknown_file_check(c, path, found);
         rt_free(path);
     }
     rt_dir_listing_fini(&listing);
     return err;
 }
 
-static rt_err all_seen(const struct bookie_store *store, struct rt_why *why) {
+static rt_err all_seen_check(const struct bookie_store *store, struct rt_why *why) {
     for (size_t i = 0; i < store->files.count; i++) {
         if (store->files.items[i]->is_seen) continue;
         const struct bookie_file_record *record = &store->files.items[i]->record;
@@ -113,7 +113,7 @@ rt_err bookie_files_compare_now(struct bookie_store *store, struct rt_buf *lefto
     rt_err err = RT_OK;
     for (unsigned i = 0; !err && i < store->dir_count; i++) err = dir_compare(&c, i);
     *has_moved = c.has_moved;
-    return err ? err : all_seen(store, why);
+    return err ? err : all_seen_check(store, why);
 }
 
 // REMOVING

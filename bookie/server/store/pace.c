@@ -20,7 +20,7 @@ bool bookie_pace_is_idle(const struct bookie_pace *pace, uint64_t now_ns) {
 }
 
 // Records the latency of an add. Adds that end at the same time shared one sync, and count once.
-void bookie_pace_note_add(struct bookie_pace *pace, uint64_t now_ns, uint64_t took_ns) {
+void bookie_pace_record_add(struct bookie_pace *pace, uint64_t now_ns, uint64_t took_ns) {
     if (now_ns <= pace->added_ns) return;
     if (pace->added_ns == 0) pace->recent_ns = pace->usual_ns = took_ns;
     uint64_t passed_ms = now_ns / RT_NS_PER_MS - pace->added_ns / RT_NS_PER_MS;

@@ -25,7 +25,7 @@ struct bookie_pace {
     uint64_t free_ns;    // time from which the next step may begin
 };
 
-void bookie_pace_note_add(struct bookie_pace *pace, uint64_t now_ns, uint64_t took_ns);
+void bookie_pace_record_add(struct bookie_pace *pace, uint64_t now_ns, uint64_t took_ns);
 bool bookie_pace_is_idle(const struct bookie_pace *pace, uint64_t now_ns);
 bool bookie_pace_is_slow(const struct bookie_pace *pace, uint64_t now_ns);
 // Records that a step that began at `begun_ns` has ended.

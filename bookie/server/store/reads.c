@@ -155,7 +155,7 @@ static struct bookie_load *load_covering(struct bookie_reads *reads,
 static rt_err target_look(struct bookie_finder *finder, struct bookie_target *target) {
     rt_err err = bookie_finder_find(finder, target->entry, target->before, &target->location);
     if (err) return err;
-    target->is_single = target->is_single && bookie_single_read_pays(&target->location);
+    target->is_single = target->is_single && bookie_single_read_is_cheaper(&target->location);
     // Nothing is cached. A compressed extent may still be loaded whole (target_load).
     if (target->is_single && !bookie_location_is_compressed(&target->location)) return RT_OK;
     // The search has seen every extent that overlaps this one.
@@ -450,8 +450,8 @@ void bookie_store_read(struct bookie_store *store, struct bookie_read_op *op) {
         op_complete(store, op, err);
         return;
     }
-    op->is_scattered = op->ahead == 0 && bookie_neighbourhoods_note(&store->reading.recent,
-                                                                    op->ledger->id, op->found);
+    op->is_scattered = op->ahead == 0 && bookie_neighbourhoods_record(&store->reading.recent,
+                                                                      op->ledger->id, op->found);
     struct bookie_reads *reads = group_of(store, op->ledger);
     op_wait(reads, op);
     group_go_on(reads);

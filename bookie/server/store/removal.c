@@ -50,7 +50,7 @@ static void name_remove_now(struct bookie_removal *removal) {
     rt_free(path);
 }
 
-static void step_run(struct rt_work *work) {
+static void file_shrink_now(struct rt_work *work) {
     struct bookie_removal *removal = rt_container_of(work, struct bookie_removal, work);
     if (!removal->unnamed) name_remove_now(removal);
     if (removal->size && rt_file_truncate_now(removal->unnamed, removal->size)) removal->size = 0;
@@ -69,10 +69,10 @@ static void short_step_adapt(struct bookie_removal *removal, uint64_t took_ns) {
     if (took_ns < STEP_NS && removal->short_step < STEP_BYTES) removal->short_step *= 2;
 }
 
-static void step_ran(struct rt_work *work) {
+static void on_file_shrunk(struct rt_work *work) {
     struct bookie_removal *removal = rt_container_of(work, struct bookie_removal, work);
     struct bookie_store *store = removal->store;
-    uint64_t wait_ns = bookie_store_step_spend(store, removal->begun_ns);
+    uint64_t wait_ns = bookie_store_pace_charge(store, removal->begun_ns);
     if (removal->size) {
         uint64_t took_ns = rt_loop_clock(store->loop) - removal->begun_ns;
         uint64_t pause_ns = PAUSE_FACTOR * took_ns;
@@ -88,7 +88,7 @@ static void step_ran(struct rt_work *work) {
     bookie_store_maybe_close(store);
 }
 
-static void step_start(struct rt_timer *timer) {
+static void shrink_start_fire(struct rt_timer *timer) {
     struct bookie_removal *removal = rt_container_of(timer, struct bookie_removal, pause);
     struct bookie_store *store = removal->store;
     uint64_t waiting = 0;
@@ -98,7 +98,7 @@ static void step_start(struct rt_timer *timer) {
         (is_idle ? STEP_BYTES : removal->short_step) + waiting / STEP_FILES * STEP_BYTES;
     removal->size = removal->size > step && !is_urgent(removal) ? removal->size - step : 0;
     removal->begun_ns = rt_loop_clock(store->loop);
-    rt_work_submit(&removal->work, store->loop, step_run, step_ran, "store.remove");
+    rt_work_submit(&removal->work, store->loop, file_shrink_now, on_file_shrunk, "store.remove");
 }
 
 void bookie_files_remove_doomed(struct bookie_store *store) {
@@ -111,7 +111,7 @@ void bookie_files_remove_doomed(struct bookie_store *store) {
         *removal = (struct bookie_removal){
             .store = store, .file = file, .size = file->record.size, .short_step = STEP_BYTES_MIN};
         store->is_removing = true;
-        rt_timer_init(&removal->pause, store->loop, step_start, "store.remove");
-        return step_start(&removal->pause);
+        rt_timer_init(&removal->pause, store->loop, shrink_start_fire, "store.remove");
+        return shrink_start_fire(&removal->pause);
     }
 }

@@ -56,8 +56,8 @@ static rt_err rebuild_open(struct rt_machine *machine, const struct bookie_store
     return err;
 }
 
-static rt_err index_make(struct rt_machine *machine, const struct bookie_store_options *options,
-                         struct bookie_salvage *salvage, struct rt_why *why) {
+static rt_err index_rebuild(struct rt_machine *machine, const struct bookie_store_options *options,
+                            struct bookie_salvage *salvage, struct rt_why *why) {
     struct bookie_rebuild rebuild = {0};
     rt_err err = rebuild_open(machine, options, salvage, &rebuild, why);
     bookie_rebuild_ends_compare(&rebuild, options->watermark);
@@ -82,7 +82,7 @@ rt_err bookie_store_salvage_now(struct rt_machine *machine,
                                 struct bookie_salvage *salvage, struct rt_why *why) {
     char path[PATH_SIZE];
     bool has_old = false;
-    rt_err err = index_make(machine, options, salvage, why);
+    rt_err err = index_rebuild(machine, options, salvage, why);
     // An error in removing the unused index is harmless: the next attempt removes it.
     if (err) RT_IGNORE(rt_path_remove_tree_now(machine, path_in(options, "index.new", path)));
     if (err) return err;

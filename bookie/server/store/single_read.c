@@ -18,8 +18,8 @@ static bool place_note(struct bookie_neighbourhoods *recent, int64_t ledger, uin
     return is_first;
 }
 
-bool bookie_neighbourhoods_note(struct bookie_neighbourhoods *recent, int64_t ledger,
-                                int64_t entry) {
+bool bookie_neighbourhoods_record(struct bookie_neighbourhoods *recent, int64_t ledger,
+                                  int64_t entry) {
     return place_note(recent, ledger, (uint64_t)entry / NEIGHBOURS);
 }
 
@@ -29,7 +29,7 @@ bool bookie_neighbourhoods_note_extent(struct bookie_neighbourhoods *recent,
     return place_note(recent, location->ledger, (uint64_t)location->first | no_entry);
 }
 
-bool bookie_single_read_pays(const struct bookie_location *location) {
+bool bookie_single_read_is_cheaper(const struct bookie_location *location) {
     return location->count >= ENTRIES_MIN && location->plain_size >= EXTENT_BYTES_MIN;
 }
 

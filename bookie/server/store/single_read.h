@@ -22,8 +22,8 @@ struct bookie_neighbourhoods {
 };
 
 // Notes a read, and returns whether it is the first recent one near this entry.
-bool bookie_neighbourhoods_note(struct bookie_neighbourhoods *recent, int64_t ledger,
-                                int64_t entry);
+bool bookie_neighbourhoods_record(struct bookie_neighbourhoods *recent, int64_t ledger,
+                                  int64_t entry);
 // The same for a read anywhere in a compressed extent.
 bool bookie_neighbourhoods_note_extent(struct bookie_neighbourhoods *recent,
                                        const struct bookie_location *location);
@@ -33,7 +33,7 @@ static inline bool bookie_location_is_compressed(const struct bookie_location *l
 }
 
 // Returns whether one entry can be read without the rest of this extent, and doing so saves much.
-bool bookie_single_read_pays(const struct bookie_location *location);
+bool bookie_single_read_is_cheaper(const struct bookie_location *location);
 // Reads one entry into `body`, replacing its content. Returns false if the whole extent has to be
 // loaded.
 bool bookie_single_read_now(struct rt_file *file, const struct bookie_location *location,

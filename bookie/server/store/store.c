@@ -62,7 +62,7 @@ rt_err bookie_store_put_direct(struct bookie_store *store, struct bookie_ledger 
     struct bookie_direct_run *run = ledger->run;
     if (store->failure || store->is_starved || store->is_booting || store->closed) return RT_EAGAIN;
     if (entry <= ledger->last_entry || ledger->is_unstored) return RT_EAGAIN;
-    if (!bookie_direct_has_room(store, parts[0].size + parts[1].size)) return RT_EAGAIN;
+    if (!bookie_direct_has_capacity(store, parts[0].size + parts[1].size)) return RT_EAGAIN;
     rt_err err = bookie_store_put(store, ledger, entry, lac, parts, 2);
     if (err) return err;
     store->direct.other_puts--;
@@ -121,7 +121,7 @@ static bool is_quiet(const struct bookie_store *store) {
     return !is_flushing(store) && !store->flush_asked && bookie_reading_is_quiet(store) &&
            bookie_deleting_is_quiet(store) && bookie_compaction_is_quiet(store) &&
            !bookie_ledgers_are_loading(store) && store->scans == 0 && store->closings == 0 &&
-           !store->is_removing && bookie_direct_is_quiet(store);
+           !store->is_removing && bookie_direct_is_idle(store);
 }
 
 static void close_go_on(struct bookie_store *store) {

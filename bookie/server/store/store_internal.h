@@ -175,7 +175,7 @@ void bookie_flush_retry(struct bookie_store *store);  // after space may have be
 
 // Charges a step of background work to the budget of the disk, and returns how long the next one
 // has to wait.
-uint64_t bookie_store_step_spend(struct bookie_store *store, uint64_t begun_ns);
+uint64_t bookie_store_pace_charge(struct bookie_store *store, uint64_t begun_ns);
 
 // COMMITS (commit.c)
 

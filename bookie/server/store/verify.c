@@ -177,7 +177,7 @@ static void verify_ran(struct rt_work *work) {
     v->paced_bytes = v->op->bytes;
     uint64_t rate = v->op->bytes_per_s;
     uint64_t pause_ns = rate ? bytes * RT_NS_PER_S / rate : 0;
-    uint64_t wait_ns = bookie_store_step_spend(v->store, v->step_begun_ns);
+    uint64_t wait_ns = bookie_store_pace_charge(v->store, v->step_begun_ns);
     rt_timer_after(&v->pause, pause_ns > wait_ns ? pause_ns : wait_ns);
 }
 

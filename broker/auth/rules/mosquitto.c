@@ -72,8 +72,8 @@ static bool line_applies(const struct broker_mosquitto_line *line, bool is_patte
 
 // Applies the lines to `ruling`. A denial always replaces it; a permission does so only if it has
 // no rule yet.
-static void lines_ask(const struct broker_rules *rules, const struct broker_subject *subject,
-                      const struct broker_question *question, struct broker_ruling *ruling) {
+static void lines_evaluate(const struct broker_rules *rules, const struct broker_subject *subject,
+                           const struct broker_question *question, struct broker_ruling *ruling) {
     if (!rules) return;
     const struct broker_rule_list *lines = &rules->of[BROKER_RULE_MOSQUITTO];
     const bool is_pattern = rules == subject->everybody;
@@ -90,8 +90,8 @@ static void lines_ask(const struct broker_rules *rules, const struct broker_subj
 struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,
                                           const struct broker_question *question) {
     struct broker_ruling ruling = {.verdict = BROKER_RULES_SILENT};
-    lines_ask(subject->own, subject, question, &ruling);
-    lines_ask(subject->anonymous, subject, question, &ruling);
-    if (!ruling.rule) lines_ask(subject->everybody, subject, question, &ruling);
+    lines_evaluate(subject->own, subject, question, &ruling);
+    lines_evaluate(subject->anonymous, subject, question, &ruling);
+    if (!ruling.rule) lines_evaluate(subject->everybody, subject, question, &ruling);
     return ruling;
 }

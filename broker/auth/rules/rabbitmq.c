@@ -41,8 +41,8 @@ static bool depends_on_vhost(const struct broker_rabbitmq_permission *permission
 // COMPILING
 
 // If `*rest` begins with the variable, consumes it and appends `value`, escaped to match literally.
-static bool variable_take(struct rt_bytes *rest, const char *variable, struct rt_bytes value,
-                          struct rt_buf *out) {
+static bool variable_expand(struct rt_bytes *rest, const char *variable, struct rt_bytes value,
+                            struct rt_buf *out) {
     if (!rt_bytes_starts_with(*rest, rt_bytes_of(variable))) return false;
     *rest = rt_bytes_skip(*rest, strlen(variable));
     for (size_t i = 0; i < value.size; i++) {
@@ -62,9 +62,9 @@ static struct rt_pattern *search_new(const struct broker_rabbitmq_permission *pe
     struct rt_buf text = {0};
     for (struct rt_bytes rest = expression_of(permission, right); rest.size;) {
         if (permission->is_of_topics &&
-            (variable_take(&rest, USER_VARIABLE, user, &text) ||
-             variable_take(&rest, VHOST_VARIABLE, vhost, &text) ||
-             variable_take(&rest, "{client_id}", RT_BYTES_LITERAL("{client_id}"), &text)))
+            (variable_expand(&rest, USER_VARIABLE, user, &text) ||
+             variable_expand(&rest, VHOST_VARIABLE, vhost, &text) ||
+             variable_expand(&rest, "{client_id}", RT_BYTES_LITERAL("{client_id}"), &text)))
             continue;
         rt_buf_append(&text, RT_BYTES(rest.data, 1));
         rest = rt_bytes_skip(rest, 1);

@@ -85,7 +85,7 @@ static struct broker_ruling acl_find(const struct query *query, bool denies) {
     return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
 }
 
-static struct broker_ruling acls_ask(const struct query *query) {
+static struct broker_ruling acls_evaluate(const struct query *query) {
     const struct broker_ruling denial = acl_find(query, true);
     return denial.rule ? denial : acl_find(query, false);
 }
@@ -143,7 +143,7 @@ bool broker_rules_name_reader(const struct broker_subject *subject,
 
 // Evaluates the ACLs for a topic, by the name of its partitioned topic. Half messages belong to the
 // producers of their target, as with grants, and are denied to a role that may not read the target.
-static struct broker_ruling topic_ask(struct query query, const struct broker_name *topic) {
+static struct broker_ruling topic_evaluate(struct query query, const struct broker_name *topic) {
     query.name = broker_name_base_local(topic);
     struct broker_ruling ruling = topic_denial(query, query.name);
     const enum broker_half_role half = broker_half_role_of(topic, &query.name);
@@ -170,7 +170,7 @@ static bool names_undenied(const struct broker_acl *acl, const struct query *que
 
 // Evaluates the ACLs for a whole namespace. One denied topic denies a call that reads or changes
 // all topics. Listings leave that topic out instead.
-static struct broker_ruling namespace_ask(struct query query, bool accepts_any_topic) {
+static struct broker_ruling namespace_evaluate(struct query query, bool accepts_any_topic) {
     if (query.operation == BROKER_OP_ALL) return (struct broker_ruling){0};
     const bool needs_all = !accepts_any_topic && query.operation != BROKER_OP_DESCRIBE;
     query.name_matches = needs_all ? names_any : names_all;
@@ -190,15 +190,15 @@ static enum broker_operation operation_of(enum broker_action action) {
     return BROKER_OP_ALL;
 }
 
-static struct broker_ruling topics_ask(const struct broker_subject *subject,
-                                       const struct broker_access_request *request,
-                                       enum broker_operation operation) {
+static struct broker_ruling topics_evaluate(const struct broker_subject *subject,
+                                            const struct broker_access_request *request,
+                                            enum broker_operation operation) {
     const struct query query = {.subject = subject,
                                 .resource = BROKER_ON_TOPIC,
                                 .operation = operation ? operation : operation_of(request->action)};
     const struct broker_ruling ruling = request->topic
-                                            ? topic_ask(query, request->topic)
-                                            : namespace_ask(query, request->accepts_any_topic);
+                                            ? topic_evaluate(query, request->topic)
+                                            : namespace_evaluate(query, request->accepts_any_topic);
     // An Allow of All covers only Kafka's operations, not the rest of the admin API.
     bool is_beyond = query.operation == BROKER_OP_ALL && ruling.verdict == BROKER_RULES_ALLOW;
     return is_beyond ? (struct broker_ruling){0} : ruling;
@@ -206,8 +206,8 @@ static struct broker_ruling topics_ask(const struct broker_subject *subject,
 
 // QUESTIONS
 
-static struct broker_ruling kafka_ask(const struct broker_subject *subject,
-                                      const struct broker_access_request *request) {
+static struct broker_ruling kafka_evaluate(const struct broker_subject *subject,
+                                           const struct broker_access_request *request) {
     const struct broker_question *question = &request->question;
     struct query query = {subject, BROKER_ON_CLUSTER, question->or_cluster,
                           RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME), NULL};
@@ -215,15 +215,15 @@ static struct broker_ruling kafka_ask(const struct broker_subject *subject,
         (question->operation == BROKER_OP_CREATE || question->operation == BROKER_OP_DELETE))
         query.operation = question->operation;
     if (query.operation) {
-        const struct broker_ruling of_cluster = acls_ask(&query);
+        const struct broker_ruling of_cluster = acls_evaluate(&query);
         if (of_cluster.verdict == BROKER_RULES_ALLOW) return of_cluster;
     }
     if (question->resource <= BROKER_ON_TOPIC)
-        return topics_ask(subject, request, question->operation);
+        return topics_evaluate(subject, request, question->operation);
     query.resource = question->resource;
     query.operation = question->operation ? question->operation : operation_of(request->action);
     if (question->resource != BROKER_ON_CLUSTER) query.name = question->name;
-    return acls_ask(&query);
+    return acls_evaluate(&query);
 }
 
 // Returns whether the request is for the broker's own cursors or the content of a system topic,
@@ -240,12 +240,12 @@ struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                       const struct broker_access_request *request) {
     const struct broker_question *question = &request->question;
     if (question->resource <= BROKER_ON_USER) {
-        const struct broker_ruling ruling = kafka_ask(subject, request);
+        const struct broker_ruling ruling = kafka_evaluate(subject, request);
         bool is_void = ruling.verdict == BROKER_RULES_ALLOW && is_internal(request);
         return is_void ? (struct broker_ruling){0} : ruling;
     }
     if (request->topic) {
-        const struct broker_ruling of_topic = topics_ask(subject, request, BROKER_OP_DEFAULT);
+        const struct broker_ruling of_topic = topics_evaluate(subject, request, BROKER_OP_DEFAULT);
         if (of_topic.verdict == BROKER_RULES_DENY) return of_topic;
     }
     return question->resource == BROKER_ON_MQTT ? broker_mosquitto_ask(subject, question)

@@ -25,7 +25,7 @@ unsigned bucket_number(enum broker_table_kind kind, struct rt_bytes key) {
     return rt_crc32c(0, key) & (bucket_count(kind) - 1);
 }
 
-bool bucket_kind_has_spaces(enum broker_table_kind kind) {
+bool bucket_kind_has_namespaces(enum broker_table_kind kind) {
     return kind == BROKER_TABLE_RULES || kind == BROKER_TABLE_QUOTAS ||
            kind == BROKER_TABLE_ORIGINS || kind == BROKER_TABLE_OWNERS;
 }
@@ -54,7 +54,7 @@ bool bucket_name_parse(struct rt_bytes name, const char *id, enum broker_table_k
             value >= bucket_count(*kind))
             continue;
         *number = (unsigned)value;
-        if (!bucket_kind_has_spaces(*kind)) return !*id && !rest.size;
+        if (!bucket_kind_has_namespaces(*kind)) return !*id && !rest.size;
         return *id && rt_bytes_starts_with(rest, RT_BYTES_LITERAL(".")) &&
                rt_bytes_equal(rt_bytes_skip(rest, 1), rt_bytes_of(id));
     }

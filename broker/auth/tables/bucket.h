@@ -40,7 +40,7 @@ struct bucket {
 
 unsigned bucket_count(enum broker_table_kind kind);
 unsigned bucket_number(enum broker_table_kind kind, struct rt_bytes key);
-bool bucket_kind_has_spaces(enum broker_table_kind kind);
+bool bucket_kind_has_namespaces(enum broker_table_kind kind);
 
 // Appends the path of the folder with a namespace's buckets; for an empty `space` TABLES_PATH.
 void bucket_folder_path(struct rt_bytes space, struct rt_buf *path);

@@ -17,7 +17,7 @@ static void copy_reserve(struct tables_copy *copy) {
     copy->tables = rt_realloc(copy->tables, (copy->count + 1) * sizeof(struct broker_table *));
 }
 
-static struct tables_copy *draft_of(struct broker_tables *tables) {
+static struct tables_copy *draft_ensure(struct broker_tables *tables) {
     assert(!tables->handed);
     if (tables->draft) return tables->draft;
     struct tables_copy *draft = tables->draft = RT_NEW(struct tables_copy);
@@ -43,9 +43,9 @@ static void bucket_outdate(struct broker_tables *tables, struct bucket *bucket) 
 }
 
 // Returns the draft's own version of the table, which no loop reads yet.
-static struct broker_table *table_draft(struct broker_tables *tables, enum broker_table_kind kind,
-                                        struct rt_bytes space) {
-    struct tables_copy *draft = draft_of(tables);
+static struct broker_table *table_draft_ensure(struct broker_tables *tables,
+                                               enum broker_table_kind kind, struct rt_bytes space) {
+    struct tables_copy *draft = draft_ensure(tables);
     struct broker_table *known = tables_lookup(draft, kind, space);
     if (known && known->generation == draft->generation) return known;
     size_t at = tables_search(draft, kind, space);
@@ -83,7 +83,7 @@ static void bucket_charge(const struct broker_tables *tables, struct rt_bytes sp
 
 void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struct rt_bytes space,
                 const char *id, unsigned number, struct bucket *bucket) {
-    struct broker_table *table = table_draft(tables, kind, space);
+    struct broker_table *table = table_draft_ensure(tables, kind, space);
     struct bucket *old = table->buckets[number];
     snprintf(table->id, sizeof(table->id), "%s", id);
     if (old) {
@@ -101,7 +101,7 @@ void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struc
 }
 
 static void table_remove(struct broker_tables *tables, size_t at) {
-    struct tables_copy *draft = draft_of(tables);
+    struct tables_copy *draft = draft_ensure(tables);
     struct broker_table *table = draft->tables[at];
     for (unsigned i = 0; i < bucket_count(table->kind); i++)
         bucket_outdate(tables, table->buckets[i]);
@@ -114,9 +114,10 @@ void tables_reset(struct broker_tables *tables, struct rt_bytes space, bool is_d
     for (enum broker_table_kind kind = 0; kind < BROKER_TABLE_KINDS; kind++) {
         const struct tables_copy *latest = tables_latest(tables);
         const struct broker_table *table = tables_lookup(latest, kind, space);
-        if (!bucket_kind_has_spaces(kind) || (table && table->is_damaged && is_damaged)) continue;
+        if (!bucket_kind_has_namespaces(kind) || (table && table->is_damaged && is_damaged))
+            continue;
         if (table) table_remove(tables, tables_search(latest, kind, space));
-        if (is_damaged) table_draft(tables, kind, space)->is_damaged = true;
+        if (is_damaged) table_draft_ensure(tables, kind, space)->is_damaged = true;
     }
 }
 
@@ -124,14 +125,14 @@ void tables_set_secret(struct broker_tables *tables, const uint8_t secret[TABLES
     const struct tables_copy *latest = tables_latest(tables);
     if (latest && latest->has_secret && memcmp(latest->secret, secret, TABLES_SECRET_SIZE) == 0)
         return;
-    memcpy(draft_of(tables)->secret, secret, TABLES_SECRET_SIZE);
+    memcpy(draft_ensure(tables)->secret, secret, TABLES_SECRET_SIZE);
     tables->draft->has_secret = true;
 }
 
 // TELLING THE WATCHES OF ONE LOOP
 
-static void watches_tell(struct tables_loop *own, enum broker_table_kind kind,
-                         struct rt_bytes space, struct rt_bytes key) {
+static void watches_notify(struct tables_loop *own, enum broker_table_kind kind,
+                           struct rt_bytes space, struct rt_bytes key) {
     struct rt_list due;
     rt_list_init(&due);
     rt_list_splice(&due, &own->watches);
@@ -144,13 +145,14 @@ static void watches_tell(struct tables_loop *own, enum broker_table_kind kind,
 
 // Notifies the watches of each entry of `bucket` that `other` lacks or, with `or_differs`, has with
 // another value.
-static void entries_tell(struct tables_loop *own, const struct broker_table *table,
-                         const struct bucket *bucket, const struct bucket *other, bool or_differs) {
+static void entries_notify(struct tables_loop *own, const struct broker_table *table,
+                           const struct bucket *bucket, const struct bucket *other,
+                           bool or_differs) {
     for (size_t i = 0; bucket && i < bucket->count; i++) {
         const struct broker_entry *entry = &bucket->entries[i].entry;
         const struct bucket_entry *found = bucket_find(other, entry->key);
         if (!found || (or_differs && !rt_bytes_equal(found->entry.text, entry->text)))
-            watches_tell(own, table->kind, table->space, entry->key);
+            watches_notify(own, table->kind, table->space, entry->key);
     }
 }
 
@@ -159,42 +161,43 @@ static const struct bucket *bucket_at(const struct broker_table *table, unsigned
 }
 
 // Notifies the watches of the differences between two versions of a table. One of them may be NULL.
-static void table_tell(struct tables_loop *own, const struct broker_table *old,
-                       const struct broker_table *new) {
+static void table_changes_notify(struct tables_loop *own, const struct broker_table *old,
+                                 const struct broker_table *new) {
     const struct broker_table *table = new ? new : old;
     bool has_damage = (old && old->is_damaged) || (new &&new->is_damaged);
     for (unsigned i = 0; i < bucket_count(table->kind); i++) {
         const struct bucket *x = bucket_at(old, i), *y = bucket_at(new, i);
         if (x == y) continue;
         has_damage |= (x && x->is_damaged) || (y && y->is_damaged);
-        entries_tell(own, table, y, x, true);
-        entries_tell(own, table, x, y, false);
+        entries_notify(own, table, y, x, true);
+        entries_notify(own, table, x, y, false);
     }
-    if (has_damage) watches_tell(own, table->kind, table->space, RT_BYTES("", 0));
+    if (has_damage) watches_notify(own, table->kind, table->space, RT_BYTES("", 0));
 }
 
-static void changes_tell(struct tables_loop *own, const struct tables_copy *old) {
+static void changes_notify(struct tables_loop *own, const struct tables_copy *old) {
     const struct tables_copy *new = own->copy;
     for (size_t i = 0; i < new->count; i++) {
         const struct broker_table *table = new->tables[i];
         if (table->generation == new->generation)
-            table_tell(own, tables_lookup(old, table->kind, table->space), table);
+            table_changes_notify(own, tables_lookup(old, table->kind, table->space), table);
     }
     for (size_t i = 0; i < old->count; i++) {
         const struct broker_table *table = old->tables[i];
         bool stays = i < new->count &&new->tables[i] == table;
-        if (!stays && !tables_lookup(new, table->kind, table->space)) table_tell(own, table, NULL);
+        if (!stays && !tables_lookup(new, table->kind, table->space))
+            table_changes_notify(own, table, NULL);
     }
 }
 
-static void copy_take(struct tables_loop *own, const struct tables_copy *copy) {
+static void copy_install(struct tables_loop *own, const struct tables_copy *copy) {
     const struct tables_copy *old = own->copy;
     own->copy = copy;
     own->generation = copy->generation;
     if (rt_list_is_empty(&own->watches)) return;
-    if (old) return changes_tell(own, old);
+    if (old) return changes_notify(own, old);
     for (enum broker_table_kind kind = 0; kind < BROKER_TABLE_KINDS; kind++)
-        watches_tell(own, kind, RT_BYTES("", 0), RT_BYTES("", 0));
+        watches_notify(own, kind, RT_BYTES("", 0), RT_BYTES("", 0));
 }
 
 // PUBLISHING
@@ -214,11 +217,11 @@ static void outdated_free(struct broker_tables *tables) {
     tables->draft = NULL;
 }
 
-static void draft_hand(struct rt_task *task) {
+static void draft_distribute(struct rt_task *task) {
     struct broker_tables *tables = rt_container_of(task, struct broker_tables, handing);
-    copy_take(&tables->loops[tables->handing_to], tables->draft);
+    copy_install(&tables->loops[tables->handing_to], tables->draft);
     if (tables->handing_to > 0) {
-        rt_task_init(task, draft_hand, "tables.hand");
+        rt_task_init(task, draft_distribute, "tables.hand");
         return rt_post(tables->loops[--tables->handing_to].loop, task);
     }
     outdated_free(tables);
@@ -228,10 +231,10 @@ static void draft_hand(struct rt_task *task) {
 
 void tables_publish(struct broker_tables *tables, struct rt_task *published) {
     if (tables->published && !tables->draft) return rt_defer(tables->loops[0].loop, published);
-    draft_of(tables);
+    draft_ensure(tables);
     tables->handed = published;
     tables->handing_to = tables->loop_count - 1;
-    rt_task_init(&tables->handing, draft_hand, "tables.hand");
+    rt_task_init(&tables->handing, draft_distribute, "tables.hand");
     rt_post(tables->loops[tables->handing_to].loop, &tables->handing);
 }
 
@@ -254,7 +257,7 @@ struct broker_tables *broker_tables_new(struct rt_machine *machine,
 void broker_tables_start_empty(struct broker_tables *tables) {
     assert(!tables->published && !tables->follower);
     for (unsigned i = 0; i < tables->loop_count; i++) {
-        tables->loops[i].copy = draft_of(tables);
+        tables->loops[i].copy = draft_ensure(tables);
         tables->loops[i].generation = tables->draft->generation;
     }
     outdated_free(tables);
@@ -263,7 +266,7 @@ void broker_tables_start_empty(struct broker_tables *tables) {
 void broker_tables_free(struct broker_tables *tables) {
     if (!tables) return;
     assert(!tables->follower && rt_list_is_empty(&tables->editors));
-    for (size_t at = draft_of(tables)->count; at > 0; at--) table_remove(tables, at - 1);
+    for (size_t at = draft_ensure(tables)->count; at > 0; at--) table_remove(tables, at - 1);
     outdated_free(tables);
     rt_free(tables->published->tables);
     rt_free(tables->published);

@@ -74,7 +74,7 @@ struct table_editor {
 
 // Returns whether two edits must run one after the other: they belong to one tenant, and both have
 // items.
-static bool take_turns(const struct table_editor *a, const struct table_editor *b) {
+static bool must_run_serially(const struct table_editor *a, const struct table_editor *b) {
     return a->batch_count && b->batch_count &&
            rt_bytes_equal(broker_tenant_of(a->edit->space), broker_tenant_of(b->edit->space));
 }
@@ -85,7 +85,7 @@ static void editor_end(struct table_editor *self) {
     rt_list_remove(&self->link);
     rt_list_each (link, &self->tables->editors) {
         struct table_editor *other = rt_container_of(link, struct table_editor, link);
-        if (!take_turns(self, other)) continue;
+        if (!must_run_serially(self, other)) continue;
         if (!other->has_begun) rt_timer_after(&other->step, 0);
         break;
     }
@@ -112,7 +112,7 @@ void broker_table_edit_cancel(struct broker_table_edit *edit) {
     if (edit->editor) editor_fail(edit->editor, RT_ECANCELED);
 }
 
-static void on_check(struct rt_timer *timer) {
+static void on_timeout_check(struct rt_timer *timer) {
     struct table_editor *self = rt_container_of(timer, struct table_editor, check);
     self->silent_checks += self->has_begun;
     if (!meta_records_are_reachable(self->tables->records, NULL) ||
@@ -241,7 +241,7 @@ static void key_apply(struct merging *merging, struct place *places, size_t coun
     bool stays_former = known && known->is_former && !has_changed;
     if (!is_made) places->written = has_changed ? rt_arena_text(&self->arena, new) : NULL;
     places->deletes_former = self->edit->kind == BROKER_TABLE_USERS && has_succeeded &&
-                             !stays_former && tables_has_former(self->tables, places->key);
+                             !stays_former && tables_has_legacy_user(self->tables, places->key);
     merging->has_changed |= has_changed;
     if (new.size && !stays_former) bucket_print_entry(places->key, new, &merging->record);
 }
@@ -314,7 +314,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
 }
 
 // Returns false if the write needs no check of another bucket. Users of 0.3 may have no bucket.
-static bool condition_make(struct worker *worker, const struct broker_table *table) {
+static bool condition_build(struct worker *worker, const struct broker_table *table) {
     struct table_editor *self = worker->editor;
     const struct broker_table_edit *edit = self->edit;
     if (!table || !edit->relied_on.size) return false;
@@ -344,7 +344,7 @@ static void bucket_write(struct worker *worker, const struct broker_table *table
         change.made_zxid = bucket->made_zxid;
     }
     self->has_written = true;
-    if (condition_make(worker, table)) {
+    if (condition_build(worker, table)) {
         change.path = rt_arena_copy(&self->arena, change.path);
         change.data = rt_arena_copy(&self->arena, change.data);
         worker->changes[0] = change;
@@ -378,7 +378,7 @@ static void batch_start(struct table_editor *self, struct batch *batch) {
 
 // ATTEMPTS
 
-static size_t room_of(const struct table_editor *self) {
+static size_t capacity_left(const struct table_editor *self) {
     const struct tables_copy *copy = self->tables->published;
     struct rt_bytes tenant = broker_tenant_of(self->edit->space);
     struct rt_account *account;
@@ -399,7 +399,7 @@ static void on_synced(struct broker_tables_sync *sync) {
     if (++self->tries > TRIES_MAX) return editor_fail(self, RT_EAGAIN);
     self->silent_checks = 0;
     self->batch_at = 0;
-    self->room = room_of(self);
+    self->room = capacity_left(self);
     rt_timer_after(&self->step, 0);
 }
 
@@ -411,21 +411,22 @@ static void attempt_start(struct table_editor *self) {
 // THE NAMESPACE gets its id as a member of its record. If that fails, the id stays the same as long
 // as the record is not copied.
 
-static bool answer_take(struct table_editor *self) {
+static bool reply_accept(struct table_editor *self) {
     self->is_asking = false;
     if (self->err) rt_timer_after(&self->step, 0);
     return !self->err;
 }
 
-static void on_flag(struct meta_record_op *op, rt_err err);
+static void on_read_only_flag(struct meta_record_op *op, rt_err err);
 
-static void on_stamped(struct meta_record_op *op, rt_err err) {
+static void on_id_written(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
-    if (err == RT_EAGAIN && ++self->tries < TRIES_MAX / 2) return on_flag(op, RT_ENOTFOUND);
-    if (answer_take(self)) attempt_start(self);
+    if (err == RT_EAGAIN && ++self->tries < TRIES_MAX / 2)
+        return on_read_only_flag(op, RT_ENOTFOUND);
+    if (reply_accept(self)) attempt_start(self);
 }
 
-static void namespace_stamp(struct table_editor *self, json_t *record) {
+static void namespace_id_write(struct table_editor *self, json_t *record) {
     struct rt_buf text = {0};
     json_object_set_new(record, BROKER_NAMESPACE_ID, json_string(self->id));
     rt_json_print(record, &text);
@@ -433,7 +434,7 @@ static void namespace_stamp(struct table_editor *self, json_t *record) {
                                                 rt_buf_bytes(&text), self->op.version,
                                                 .made_zxid = self->op.made_zxid};
     self->is_asking = true;
-    meta_record_change(self->tables->records, &self->op, &write, on_stamped);
+    meta_record_change(self->tables->records, &self->op, &write, on_id_written);
     rt_buf_fini(&text);
 }
 
@@ -441,7 +442,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
     struct rt_why why = {{0}};
     json_t *record = NULL;
-    if (!answer_take(self)) return;
+    if (!reply_accept(self)) return;
     if (!err && rt_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
     if (json_is_true(json_object_get(record, "deleted"))) err = RT_ENOTFOUND;
     if (!err) broker_namespace_id(op, record, self->id);
@@ -451,13 +452,13 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
              json_object_get(record, BROKER_NAMESPACE_ID))
         attempt_start(self);
     else
-        namespace_stamp(self, record);
+        namespace_id_write(self, record);
     json_decref(record);
 }
 
-static void on_flag(struct meta_record_op *op, rt_err err) {
+static void on_read_only_flag(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
-    if (!answer_take(self)) return;
+    if (!reply_accept(self)) return;
     if (err != RT_ENOTFOUND) return editor_fail(self, err ? err : RT_EREADONLY);
     self->is_asking = true;
     meta_record_follow(self->tables->records, op, rt_bytes_of(self->space_path), &self->arena, NULL,
@@ -467,7 +468,7 @@ static void on_flag(struct meta_record_op *op, rt_err err) {
 static void editor_begin(struct table_editor *self) {
     struct rt_bytes space = self->edit->space;
     self->has_begun = true;
-    if (!bucket_kind_has_spaces(self->edit->kind)) return attempt_start(self);
+    if (!bucket_kind_has_namespaces(self->edit->kind)) return attempt_start(self);
     self->space_path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
     // Skips the check for frozen policies if the edit has no items, and so only waits for the copy
@@ -475,14 +476,14 @@ static void editor_begin(struct table_editor *self) {
     // dead letters.
     if (!self->batch_count || self->edit->kind == BROKER_TABLE_OWNERS ||
         self->edit->kind == BROKER_TABLE_ORIGINS)
-        return on_flag(&self->op, RT_ENOTFOUND);
+        return on_read_only_flag(&self->op, RT_ENOTFOUND);
     self->is_asking = true;
     meta_record_stat(self->tables->records, &self->op,
-                     RT_BYTES_LITERAL("/admin/flags/policies-readonly"), on_flag);
+                     RT_BYTES_LITERAL("/admin/flags/policies-readonly"), on_read_only_flag);
 }
 
 // Merges at most one bucket in a turn.
-static void on_step(struct rt_timer *timer) {
+static void edit_advance_fire(struct rt_timer *timer) {
     struct table_editor *self = rt_container_of(timer, struct table_editor, step);
     if (self->err) {
         if (!self->is_asking && !self->worker_count) editor_end(self);
@@ -515,7 +516,7 @@ static bool key_is_valid(struct rt_bytes key) {
            !memchr(key.data, 0, key.size);
 }
 
-static void batches_make(struct table_editor *self) {
+static void batches_build(struct table_editor *self) {
     const struct broker_table_edit *edit = self->edit;
     struct place *places = rt_arena_zero(&self->arena, edit->count + 1, sizeof(*places));
     size_t count = 0;
@@ -543,14 +544,14 @@ static void batches_make(struct table_editor *self) {
 void broker_table_edit_start(struct broker_table_edit *edit, struct broker_tables *tables) {
     struct table_editor *self = edit->editor = RT_NEW(struct table_editor);
     bool waits = false;
-    assert(tables->follower && bucket_kind_has_spaces(edit->kind) == (edit->space.size > 0));
+    assert(tables->follower && bucket_kind_has_namespaces(edit->kind) == (edit->space.size > 0));
     *self = (struct table_editor){.edit = edit, .tables = tables, .loop = tables->loops[0].loop};
-    batches_make(self);
+    batches_build(self);
     rt_list_each (link, &tables->editors)
-        waits |= take_turns(self, rt_container_of(link, struct table_editor, link));
+        waits |= must_run_serially(self, rt_container_of(link, struct table_editor, link));
     rt_list_push_back(&tables->editors, &self->link);
-    rt_timer_init(&self->step, self->loop, on_step, "tables.edit");
-    rt_timer_init(&self->check, self->loop, on_check, "tables.edit_check");
+    rt_timer_init(&self->step, self->loop, edit_advance_fire, "tables.edit");
+    rt_timer_init(&self->check, self->loop, on_timeout_check, "tables.edit_check");
     rt_timer_after(&self->check, CHECK_S * RT_NS_PER_S);
     if (!waits) rt_timer_after(&self->step, 0);
 }

@@ -58,7 +58,7 @@ static void round_end(struct rt_task *task) {
     self->is_running = false;
     if (self->stopped) return stop_continue(self);
     for (unsigned level = 0; level < LEVELS; level++) {
-        if (!rt_list_is_empty(&self->due[level])) follower_ask_round(self);
+        if (!rt_list_is_empty(&self->due[level])) follower_schedule_round(self);
     }
 }
 
@@ -107,26 +107,27 @@ static void on_event(struct meta_client_watch *watch, const struct proto_zk_even
     struct rt_buf folder = {0};
     if (self->stopped) return stop_continue(self);
     if (event->type == PROTO_ZK_EVENT_NONE) {
-        for (struct node *node = self->nodes; node; node = node->hh.next) follower_mark(self, node);
+        for (struct node *node = self->nodes; node; node = node->hh.next)
+            follower_mark_due(self, node);
         return;
     }
     if (rt_bytes_starts_with(event->path, policies))
         bucket_folder_path(rt_bytes_skip(event->path, policies.size), &folder);
-    follower_mark(self, follower_find(self, folder.size ? rt_buf_bytes(&folder) : event->path));
+    follower_mark_due(self, follower_find(self, folder.size ? rt_buf_bytes(&folder) : event->path));
     rt_buf_fini(&folder);
 }
 
 static void on_retry(struct rt_timer *timer) {
     struct tables_follower *self = rt_container_of(timer, struct tables_follower, retry);
     for (struct node *node = self->nodes; node; node = node->hh.next) {
-        if (node->has_failed) follower_mark(self, node);
+        if (node->has_failed) follower_mark_due(self, node);
     }
 }
 
 static void on_sweep(struct rt_timer *timer) {
     struct tables_follower *self = rt_container_of(timer, struct tables_follower, sweep);
     for (struct node *node = self->nodes; node; node = node->hh.next) {
-        if (node->stale_ns) follower_mark(self, node);
+        if (node->stale_ns) follower_mark_due(self, node);
     }
 }
 
@@ -134,8 +135,8 @@ static void on_sweep(struct rt_timer *timer) {
 // arrive before its reply.
 void broker_tables_sync(struct broker_tables *tables, struct broker_tables_sync *sync) {
     rt_list_push_back(&tables->follower->syncs, &sync->link);
-    follower_mark(tables->follower, tables->follower->root);
-    follower_mark(tables->follower, tables->follower->formers_top);
+    follower_mark_due(tables->follower, tables->follower->root);
+    follower_mark_due(tables->follower, tables->follower->formers_top);
 }
 
 bool broker_tables_sync_cancel(struct broker_tables_sync *sync) {

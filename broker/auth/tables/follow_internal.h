@@ -81,9 +81,9 @@ struct node *follower_find(const struct tables_follower *self, struct rt_bytes p
 // Adds a node to be read. A node that is already known is read again only if `rereads` is set.
 struct node *follower_add(struct tables_follower *self, enum node_type type, struct rt_bytes path,
                           bool rereads);
-void follower_mark(struct tables_follower *self, struct node *node);  // as due; accepts NULL
+void follower_mark_due(struct tables_follower *self, struct node *node);  // as due; accepts NULL
 void follower_forget(struct tables_follower *self, struct node *node);
-void follower_ask_round(struct tables_follower *self);
+void follower_schedule_round(struct tables_follower *self);
 // Reads the node into the draft, and calls `reading_ended` in a later turn. Returns false and does
 // nothing if the node is a bucket of a namespace that has ended.
 bool follower_read(struct reading *reading);

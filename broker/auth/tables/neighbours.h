@@ -12,7 +12,7 @@ enum { BROKER_SPACE_TABLE_BUCKETS = 256 };  // of a namespace's table
 unsigned broker_table_bucket_of(enum broker_table_kind kind, struct rt_bytes key);
 // Finds the entry with this number in a bucket. Fails with RT_ENOTFOUND if the bucket has no more,
 // and RT_ECORRUPT if it or the entry is damaged. `table` may be NULL.
-rt_err broker_table_neighbour(const struct broker_table *table, unsigned bucket, size_t number,
-                              const struct broker_entry **entry);
+rt_err broker_table_bucket_entry(const struct broker_table *table, unsigned bucket, size_t number,
+                                 const struct broker_entry **entry);
 
 #endif

@@ -29,7 +29,7 @@ struct node *follower_find(const struct tables_follower *self, struct rt_bytes p
     return node;
 }
 
-void follower_ask_round(struct tables_follower *self) {
+void follower_schedule_round(struct tables_follower *self) {
     if (!self->is_running && !self->stopped) rt_timer_after(&self->next_round, 0);
 }
 
@@ -42,10 +42,10 @@ static unsigned level_of(enum node_type type, struct rt_bytes path) {
     return has_ends ? LEVEL_OF_ENDS : levels[type];
 }
 
-void follower_mark(struct tables_follower *self, struct node *node) {
+void follower_mark_due(struct tables_follower *self, struct node *node) {
     if (!node) return;
     if (!rt_list_is_linked(&node->due)) rt_list_push_back(&self->due[node->level], &node->due);
-    follower_ask_round(self);
+    follower_schedule_round(self);
 }
 
 struct node *follower_add(struct tables_follower *self, enum node_type type, struct rt_bytes path,
@@ -60,7 +60,7 @@ struct node *follower_add(struct tables_follower *self, enum node_type type, str
         memcpy(node->path, path.data, path.size);
         HASH_ADD_KEYPTR(hh, self->nodes, node->path, path.size, node);
     }
-    follower_mark(self, node);
+    follower_mark_due(self, node);
     return node;
 }
 
@@ -89,7 +89,7 @@ static void reading_end(struct reading *reading, bool ends_node) {
 }
 
 // Returns whether the reading has ended because of the stop.
-static bool reading_is_over(struct reading *reading) {
+static bool reading_end_if_stopped(struct reading *reading) {
     if (!reading->follower->stopped) return false;
     reading_end(reading, false);
     return true;
@@ -102,7 +102,7 @@ static bool is_unreadable(rt_err err) {
 }
 
 // Logs a new failure. Returns whether `err` leaves the record's content unknown.
-static bool failure_note(struct reading *reading, rt_err err) {
+static bool failure_record(struct reading *reading, rt_err err) {
     struct tables_follower *self = reading->follower;
     bool has_failed = err && err != RT_ENOTFOUND;
     if (has_failed && !reading->node->has_failed)
@@ -179,13 +179,13 @@ static void on_bucket_parsed(struct rt_work *work) {
 static void on_bucket(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct tables_follower *self = reading->follower;
-    if (reading_is_over(reading)) return;
+    if (reading_end_if_stopped(reading)) return;
     const struct broker_table *table = tables_lookup(tables_latest(self->tables), reading->kind,
                                                      rt_buf_bytes(&reading->folder->space));
     struct bucket *known = table ? table->buckets[reading->number] : NULL;
     if (reading->kind == BROKER_TABLE_USERS && json_object_size(self->formers[reading->number]))
         reading->formers = json_deep_copy(self->formers[reading->number]);
-    if (failure_note(reading, err)) {
+    if (failure_record(reading, err)) {
         if (known && !is_unreadable(err)) return reading_end(reading, false);
         op->data = RT_BYTES("", 0);
         op->version = 0;
@@ -217,7 +217,7 @@ static void buckets_add(struct reading *reading) {
 
 // THE USERS OF 0.3
 
-static void former_set(struct tables_follower *self, struct rt_bytes name, json_t *user) {
+static void legacy_user_set(struct tables_follower *self, struct rt_bytes name, json_t *user) {
     unsigned number = bucket_number(BROKER_TABLE_USERS, name);
     struct rt_buf path = {0};
     if (!self->formers[number]) self->formers[number] = json_object();
@@ -232,7 +232,7 @@ static void former_set(struct tables_follower *self, struct rt_bytes name, json_
 
 // Parses a user record of release 0.3. Returns JSON null, which is a damaged entry, if the record
 // is invalid, and NULL if it has no user.
-static json_t *former_parse(struct rt_bytes data) {
+static json_t *legacy_user_parse(struct rt_bytes data) {
     struct rt_why why = {{0}};
     json_t *record = NULL;
     if (rt_json_parse(data, &record, &why)) return json_null();
@@ -243,20 +243,22 @@ static json_t *former_parse(struct rt_bytes data) {
     return is_empty ? NULL : json_null();
 }
 
-static void on_former(struct meta_record_op *op, rt_err err) {
+static void on_legacy_user(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct rt_buf name = {0};
-    if (reading_is_over(reading)) return;
-    json_t *user = failure_note(reading, err) ? json_null() : err ? NULL : former_parse(op->data);
+    if (reading_end_if_stopped(reading)) return;
+    json_t *user = failure_record(reading, err) ? json_null()
+                   : err                        ? NULL
+                                                : legacy_user_parse(op->data);
     if (!broker_name_decode(name_of(reading->node), &name) && !memchr(name.data, 0, name.size))
-        former_set(reading->follower, rt_buf_bytes(&name), user);
+        legacy_user_set(reading->follower, rt_buf_bytes(&name), user);
     else
         json_decref(user);
     rt_buf_fini(&name);
     reading_end(reading, err == RT_ENOTFOUND);
 }
 
-bool tables_has_former(const struct broker_tables *tables, struct rt_bytes name) {
+bool tables_has_legacy_user(const struct broker_tables *tables, struct rt_bytes name) {
     const json_t *users = tables->follower->formers[bucket_number(BROKER_TABLE_USERS, name)];
     return json_object_getn(users, (const char *)name.data, name.size) != NULL;
 }
@@ -306,7 +308,7 @@ static void stale_delete_next(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct meta_records *records = reading->follower->records;
     (void)err;
-    if (reading_is_over(reading)) return;
+    if (reading_end_if_stopped(reading)) return;
     while (reading->name_count) {
         struct rt_bytes name = reading->names[--reading->name_count];
         if (has_ended(reading->node, name, end_ms_of(reading)))
@@ -358,8 +360,8 @@ static void folder_reset(struct reading *reading, const char *id, bool is_damage
 
 static void on_folder_listed(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
-    if (reading_is_over(reading)) return;
-    bool has_failed = failure_note(reading, err);
+    if (reading_end_if_stopped(reading)) return;
+    bool has_failed = failure_record(reading, err);
     if (has_failed && !is_unreadable(err) && reading->node->is_listed)
         return reading_end(reading, false);
     if (err) {
@@ -376,7 +378,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     char id[BROKER_NAMESPACE_ID_SIZE] = "";
     struct rt_why why = {{0}};
     json_t *record = NULL;
-    if (reading_is_over(reading)) return;
+    if (reading_end_if_stopped(reading)) return;
     if (!err && rt_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
     if (!err) broker_namespace_id(op, record, id);
     json_decref(record);
@@ -402,13 +404,13 @@ static void folders_add(struct reading *reading) {
 // THE TWO TOPS: the root and the parent of the users of 0.3. These nodes need not exist.
 
 static void top_end(struct reading *reading, rt_err err) {
-    failure_note(reading, err);
+    failure_record(reading, err);
     reading_end(reading, false);
 }
 
 static void on_top_listed(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
-    if (reading_is_over(reading)) return;
+    if (reading_end_if_stopped(reading)) return;
     if (!err && reading->node->type == NODE_ROOT) {
         buckets_add(reading);
         folders_add(reading);
@@ -422,12 +424,12 @@ static void on_top(struct meta_record_op *op, rt_err err);
 
 static void on_secret_offered(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
-    if (reading_is_over(reading)) return;
+    if (reading_end_if_stopped(reading)) return;
     if (err && err != RT_EEXIST && err != RT_EAGAIN) return top_end(reading, err);
     record_follow(reading, TABLES_PATH, on_top);
 }
 
-static void secret_offer(struct reading *reading, bool root_exists) {
+static void secret_propose(struct reading *reading, bool root_exists) {
     struct tables_follower *self = reading->follower;
     uint8_t random[TABLES_SECRET_SIZE / 2];
     char text[TABLES_SECRET_SIZE + 1];
@@ -445,12 +447,12 @@ static void secret_offer(struct reading *reading, bool root_exists) {
 static void on_top(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     struct tables_follower *self = reading->follower;
-    if (reading_is_over(reading)) return;
+    if (reading_end_if_stopped(reading)) return;
     if (reading->node == self->root && self->needs_secret && (!err || err == RT_ENOTFOUND)) {
         if (!err && op->data.size == TABLES_SECRET_SIZE)
             tables_set_secret(self->tables, op->data.data);
         else if (!reading->has_offered_secret)
-            return secret_offer(reading, !err);
+            return secret_propose(reading, !err);
     }
     if (err) return top_end(reading, err);
     record_list(reading, on_top_listed);
@@ -468,7 +470,7 @@ bool follower_read(struct reading *reading) {
             return false;
         record_read(reading, on_bucket);
     } else if (node->type == NODE_FORMER) {
-        record_read(reading, on_former);
+        record_read(reading, on_legacy_user);
     } else if (node->type == NODE_FOLDER) {
         record_follow(reading,
                       rt_arena_print(&reading->arena, POLICIES_PATH "%.*s", (int)node->space.size,

@@ -42,8 +42,8 @@ rt_err broker_tables_get(const struct broker_tables *tables, enum broker_table_k
     return copy ? RT_OK : RT_EUNREACHABLE;
 }
 
-struct rt_bytes broker_tables_space(const struct broker_tables *tables, enum broker_table_kind kind,
-                                    size_t number) {
+struct rt_bytes broker_tables_namespace_at(const struct broker_tables *tables,
+                                           enum broker_table_kind kind, size_t number) {
     const struct tables_copy *copy = tables_own_loop(tables)->copy;
     size_t at = copy ? tables_search(copy, kind, RT_BYTES("", 0)) + number : 0;
     bool exists = copy && at < copy->count && copy->tables[at]->kind == kind;
@@ -61,7 +61,8 @@ struct rt_bytes broker_tables_secret(const struct broker_tables *tables) {
 
 // ENTRIES
 
-static rt_err entry_give(const struct bucket_entry *found, const struct broker_entry **entry) {
+static rt_err entry_get_checked(const struct bucket_entry *found,
+                                const struct broker_entry **entry) {
     if (found->is_damaged) return RT_ECORRUPT;
     *entry = &found->entry;
     return RT_OK;
@@ -74,7 +75,7 @@ rt_err broker_table_find(const struct broker_table *table, struct rt_bytes key,
     const struct bucket *bucket = table->buckets[bucket_number(table->kind, key)];
     if (table->is_damaged || (bucket && bucket->is_damaged)) return RT_ECORRUPT;
     const struct bucket_entry *found = bucket_find(bucket, key);
-    return found ? entry_give(found, entry) : RT_ENOTFOUND;
+    return found ? entry_get_checked(found, entry) : RT_ENOTFOUND;
 }
 
 rt_err broker_table_next(const struct broker_table *table, struct rt_bytes after,
@@ -89,7 +90,7 @@ rt_err broker_table_next(const struct broker_table *table, struct rt_bytes after
         if (bucket->is_damaged) return RT_ECORRUPT;
         size_t at = number == first ? bucket_search(bucket, after) : 0;
         if (at < bucket->count && rt_bytes_equal(bucket->entries[at].entry.key, after)) at++;
-        if (at < bucket->count) return entry_give(&bucket->entries[at], entry);
+        if (at < bucket->count) return entry_get_checked(&bucket->entries[at], entry);
     }
     return RT_ENOTFOUND;
 }
@@ -100,12 +101,12 @@ unsigned broker_table_bucket_of(enum broker_table_kind kind, struct rt_bytes key
     return bucket_number(kind, key);
 }
 
-rt_err broker_table_neighbour(const struct broker_table *table, unsigned bucket, size_t number,
-                              const struct broker_entry **entry) {
+rt_err broker_table_bucket_entry(const struct broker_table *table, unsigned bucket, size_t number,
+                                 const struct broker_entry **entry) {
     const struct bucket *found = table ? table->buckets[bucket] : NULL;
     *entry = NULL;
     if ((table && table->is_damaged) || (found && found->is_damaged)) return RT_ECORRUPT;
-    return found && number < found->count ? entry_give(&found->entries[number], entry)
+    return found && number < found->count ? entry_get_checked(&found->entries[number], entry)
                                           : RT_ENOTFOUND;
 }
 

@@ -70,8 +70,8 @@ rt_err broker_tables_find(const struct broker_tables *tables, enum broker_table_
                           const struct broker_entry **entry);
 // Returns the namespace of the table with this number, in the order of the names, or an empty text
 // if there are no more. The table may have lost all its entries.
-struct rt_bytes broker_tables_space(const struct broker_tables *tables, enum broker_table_kind kind,
-                                    size_t number);
+struct rt_bytes broker_tables_namespace_at(const struct broker_tables *tables,
+                                           enum broker_table_kind kind, size_t number);
 
 // Returns a pointer to the calling loop's counter of changes to any table. It is 0 until the first
 // copy is complete. While it stays the same, tables and entries stay valid.

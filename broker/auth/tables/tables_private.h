@@ -76,6 +76,6 @@ struct rt_budget *tables_budget(const struct broker_tables *tables, struct rt_by
                                 struct rt_account **account);
 
 // readings.c. Whether this user has a record below TABLES_FORMER_USERS_PATH.
-bool tables_has_former(const struct broker_tables *tables, struct rt_bytes name);
+bool tables_has_legacy_user(const struct broker_tables *tables, struct rt_bytes name);
 
 #endif

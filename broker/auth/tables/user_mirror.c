@@ -52,7 +52,7 @@ rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_by
 
 // THE MIRROR. A round asks for the digests, then for the buckets that differ, and publishes them.
 
-static void question_send(struct rt_timer *timer) {
+static void query_send(struct rt_timer *timer) {
     struct broker_user_mirror *self = rt_container_of(timer, struct broker_user_mirror, timer);
     char question[DIGITS * QUESTION_BUCKETS_MAX + 1] = "";
     if (self->wanted.size)
@@ -62,7 +62,7 @@ static void question_send(struct rt_timer *timer) {
     self->ask(self, question);
 }
 
-static rt_err digests_take(struct broker_user_mirror *self, struct rt_bytes answer) {
+static rt_err digests_compare(struct broker_user_mirror *self, struct rt_bytes answer) {
     struct rt_reader r = rt_reader_over(answer);
     if (answer.size != BUCKETS_OF_USERS * sizeof(uint64_t)) return RT_EPROTO;
     for (unsigned number = 0; number < BUCKETS_OF_USERS; number++) {
@@ -72,7 +72,7 @@ static rt_err digests_take(struct broker_user_mirror *self, struct rt_bytes answ
     return RT_OK;
 }
 
-static rt_err buckets_take(struct broker_user_mirror *self, struct rt_bytes answer) {
+static rt_err buckets_apply(struct broker_user_mirror *self, struct rt_bytes answer) {
     struct rt_reader r = rt_reader_over(answer);
     size_t taken = 0;
     do {
@@ -109,21 +109,21 @@ void broker_user_mirror_answer(struct broker_user_mirror *self, rt_err err, cons
                                struct rt_bytes answer) {
     self->is_asking = false;
     if (self->stopped) return stop_end(self);
-    if (!err && (err = (self->wanted.size ? buckets_take : digests_take)(self, answer)))
+    if (!err && (err = (self->wanted.size ? buckets_apply : digests_compare)(self, answer)))
         why = "the answer is not understood";
     self->failures = err ? self->failures + 1 : 0;
     if (self->failures % FAILURES_PER_WARNING == (err == RT_EACCESS ? 1 : 4))
         rt_log_warn("auth", "the brokers have not given their users why=\"%s\"", why);
     if (err) rt_buf_clear(&self->wanted);
     if (err && err != RT_EACCESS) return rt_timer_after(&self->timer, INTERVAL_MS * RT_NS_PER_MS);
-    if (self->wanted.size) return question_send(&self->timer);
+    if (self->wanted.size) return query_send(&self->timer);
     tables_publish(self->tables, &self->published);
 }
 
 void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tables *tables) {
     self->tables = tables;
     rt_task_init(&self->published, on_published, "tables.user_mirror");
-    rt_timer_init(&self->timer, tables->loops[0].loop, question_send, "tables.user_mirror");
+    rt_timer_init(&self->timer, tables->loops[0].loop, query_send, "tables.user_mirror");
     rt_timer_after(&self->timer, 0);
 }
 

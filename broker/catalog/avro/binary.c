@@ -46,7 +46,7 @@ static json_t *text_decode(struct decoder *d) {
 }
 
 // Divides a big-endian number by 10, and returns the remainder.
-static char digit_take(uint8_t *number, size_t size) {
+static char last_digit_pop(uint8_t *number, size_t size) {
     unsigned rest = 0;
     for (size_t i = 0; i < size; i++) {
         rest = rest << 8 | number[i];
@@ -71,7 +71,7 @@ static json_t *decimal_decode(struct rt_bytes bytes, size_t scale) {
     }
     for (size_t digits = 0; digits <= scale || memcmp(magnitude, zero, bytes.size) != 0; digits++) {
         if (scale && digits == scale) text[--at] = '.';
-        text[--at] = digit_take(magnitude, bytes.size);
+        text[--at] = last_digit_pop(magnitude, bytes.size);
     }
     if (is_negative) text[--at] = '-';
     return json_stringn(text + at, sizeof(text) - at);

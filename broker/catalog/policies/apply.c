@@ -24,7 +24,7 @@ static bool is_text(const json_t *value, const char *text) {
     return found && strcmp(found, text) == 0;
 }
 
-static void count_take(const json_t *object, const char *name, uint32_t *count) {
+static void count_apply(const json_t *object, const char *name, uint32_t *count) {
     broker_apply_32_bits(json_object_get(object, name), count);
 }
 
@@ -53,7 +53,7 @@ static void dispatch_apply(const json_t *rate, struct broker_rate_limit *limit) 
     limit->messages = int_or(rate, "dispatchThrottlingRateInMsg", -1);
     limit->bytes = int_or(rate, "dispatchThrottlingRateInByte", -1);
     limit->adds_publishes = bool_or(rate, "relativeToPublishRate", false);
-    count_take(rate, "ratePeriodInSecond", &limit->period_s);
+    count_apply(rate, "ratePeriodInSecond", &limit->period_s);
     if (limit->period_s == 0) limit->period_s = 1;
 }
 
@@ -74,7 +74,7 @@ void broker_apply_publish_rate(const json_t *rate, struct broker_settings *setti
 void broker_apply_subscribe_rate(const json_t *rate, struct broker_settings *settings) {
     if (!json_is_object(rate)) return;
     settings->subscribe.messages = int_or(rate, "subscribeThrottlingRatePerConsumer", -1);
-    count_take(rate, "ratePeriodInSecond", &settings->subscribe.period_s);
+    count_apply(rate, "ratePeriodInSecond", &settings->subscribe.period_s);
 }
 
 // HOW LONG MESSAGES AND TOPICS ARE KEPT
@@ -112,7 +112,7 @@ void broker_apply_inactive_topics(const json_t *idle, struct broker_settings *se
     if (!json_is_object(idle)) return;
     settings->deletes_any_idle = true;
     settings->deletes_idle = bool_or(idle, "deleteWhileInactive", settings->deletes_idle);
-    count_take(idle, "maxInactiveDurationSeconds", &settings->idle_s);
+    count_apply(idle, "maxInactiveDurationSeconds", &settings->idle_s);
     settings->idle_rule = is_text(mode, "delete_when_subscriptions_caught_up")
                               ? BROKER_IDLE_CAUGHT_UP
                               : BROKER_IDLE_NO_SUBSCRIPTIONS;
@@ -226,10 +226,10 @@ void broker_apply_message_size(const json_t *value, struct broker_settings *sett
 
 void broker_apply_creation(const json_t *record, struct broker_creation *creation) {
     const json_t *given = json_object_get(record, "autoTopicCreationOverride");
-    count_take(record, "max_topics_per_namespace", &creation->topics_max);
+    count_apply(record, "max_topics_per_namespace", &creation->topics_max);
     if (!json_is_object(given)) return;
     creation->is_allowed = bool_or(given, "allowAutoTopicCreation", creation->is_allowed);
     creation->partitions = 0;
     if (is_text(json_object_get(given, "topicType"), "partitioned"))
-        count_take(given, "defaultNumPartitions", &creation->partitions);
+        count_apply(given, "defaultNumPartitions", &creation->partitions);
 }

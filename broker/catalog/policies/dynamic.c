@@ -45,7 +45,7 @@ static json_t *value_of(const struct broker_config *config, const struct rt_opti
 }
 
 // Returns the values that the options are to have, also for options that the record no longer sets.
-static json_t *wanted_of(struct broker_dynamic *dynamic, json_t *values) {
+static json_t *wanted_values_build(struct broker_dynamic *dynamic, json_t *values) {
     json_t *wanted = dynamic->originals ? dynamic->originals : json_object(), *value;
     const char *name;
     dynamic->originals = json_object();
@@ -105,12 +105,12 @@ static bool stores_apply(struct broker_dynamic *dynamic, const json_t *values) {
     return is_new;
 }
 
-static void apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
+static void record_apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
     json_t *values = NULL, *value;
     const char *name;
     bool is_new = false;
     if (rt_json_parse(record, &values, NULL) || !values) return;
-    json_t *wanted = wanted_of(dynamic, values);
+    json_t *wanted = wanted_values_build(dynamic, values);
     json_object_foreach(wanted, name, value) is_new |= value_apply(dynamic->config, name, value);
     json_decref(wanted);
     is_new |= stores_apply(dynamic, values);
@@ -119,7 +119,7 @@ static void apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
 }
 
 // Ends a step. Returns true if `dynamic` is being closed.
-static bool step_end(struct broker_dynamic *dynamic) {
+static bool close_if_pending(struct broker_dynamic *dynamic) {
     dynamic->is_busy = false;
     if (!dynamic->closed) return false;
     rt_arena_fini(&dynamic->arena);
@@ -132,20 +132,20 @@ static bool step_end(struct broker_dynamic *dynamic) {
 
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct broker_dynamic *dynamic = rt_container_of(op, struct broker_dynamic, op);
-    if (step_end(dynamic)) return;
+    if (close_if_pending(dynamic)) return;
     if (!err || err == RT_EEXIST) return read_again(dynamic);
     rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
 }
 
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_dynamic *dynamic = rt_container_of(op, struct broker_dynamic, op);
-    if (step_end(dynamic)) return;
+    if (close_if_pending(dynamic)) return;
     if (err == RT_ENOTFOUND) {  // a missing record has no watch, so it is created
         dynamic->is_busy = true;
         meta_record_create(dynamic->access->records, op, PATH, RT_BYTES_LITERAL("{}"), on_created);
         return;
     }
-    if (!err) apply(dynamic, op->data);
+    if (!err) record_apply(dynamic, op->data);
     if (dynamic->reads_again) return read_again(dynamic);
     // Retries with a timer, because a failed read has set no watch.
     if (err) rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
@@ -191,5 +191,5 @@ void broker_dynamic_close(struct broker_dynamic *dynamic, struct rt_task *closed
     if (dynamic->is_busy)
         meta_record_cancel(&dynamic->op);
     else
-        step_end(dynamic);
+        close_if_pending(dynamic);
 }

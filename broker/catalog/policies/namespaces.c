@@ -61,7 +61,7 @@ static void settings_update(struct broker_namespace *namespace, const json_t *re
     namespace->sharing = broker_sharing_of(record);
 }
 
-static void watches_tell(const struct broker_namespace *namespace) {
+static void watches_notify(const struct broker_namespace *namespace) {
     rt_list_each (node, &namespace->namespaces->watches) {
         struct broker_namespace_watch *watch =
             rt_container_of(node, struct broker_namespace_watch, link);
@@ -71,7 +71,7 @@ static void watches_tell(const struct broker_namespace *namespace) {
 
 static void change_report(const struct broker_namespace *namespace) {
     namespace->namespaces->changed(namespace->namespaces, namespace);
-    watches_tell(namespace);
+    watches_notify(namespace);
 }
 
 static void settings_renew(struct broker_namespace *namespace) {
@@ -132,7 +132,7 @@ bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
 
 // THE BOOKIE AFFINITY GROUP
 
-static const char *isolation_keep(struct broker_namespaces *namespaces, struct rt_bytes text) {
+static const char *isolation_intern(struct broker_namespaces *namespaces, struct rt_bytes text) {
     size_t i = 0;
     json_t *known;
     if (!namespaces->isolations) namespaces->isolations = json_array();
@@ -164,7 +164,7 @@ static const char *isolation_of(struct broker_namespaces *namespaces, struct rt_
         rt_json_print(config, &text);
         json_decref(config);
     }
-    const char *isolation = text.size ? isolation_keep(namespaces, rt_buf_bytes(&text)) : NULL;
+    const char *isolation = text.size ? isolation_intern(namespaces, rt_buf_bytes(&text)) : NULL;
     rt_buf_fini(&text);
     json_decref(record);
     return isolation;
@@ -187,7 +187,7 @@ static void waiters_answer_run(struct rt_task *task) {
     struct broker_namespace *namespace = rt_container_of(task, struct broker_namespace, answer);
     namespace->is_answering = false;
     if (namespace->is_known) waiters_answer(namespace, RT_OK);
-    // If the record is not known, it is being read again, and records_take answers.
+    // If the record is not known, it is being read again, and records_apply answers.
     reading_end(namespace->namespaces);
 }
 
@@ -199,7 +199,7 @@ static bool needs_no_record(const struct broker_namespace *namespace) {
 }
 
 // `local`: the local policies.
-static void records_take(struct broker_namespace *namespace, struct rt_bytes local, rt_err err) {
+static void records_apply(struct broker_namespace *namespace, struct rt_bytes local, rt_err err) {
     struct broker_namespaces *namespaces = namespace->namespaces;
     json_t *fresh = namespace->fresh;
     bool is_first = namespace->record.size == 0;
@@ -244,14 +244,14 @@ static void records_take(struct broker_namespace *namespace, struct rt_bytes loc
 
 static void on_local_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
-    records_take(namespace, err ? RT_BYTES(NULL, 0) : op->data, err == RT_ENOTFOUND ? RT_OK : err);
+    records_apply(namespace, err ? RT_BYTES(NULL, 0) : op->data, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     struct broker_namespaces *namespaces = namespace->namespaces;
     if (!err) err = record_parse(namespace, op->data);
-    if (err || namespaces->closed) return records_take(namespace, RT_BYTES(NULL, 0), err);
+    if (err || namespaces->closed) return records_apply(namespace, RT_BYTES(NULL, 0), err);
     const char *path =
         rt_arena_print(&namespace->arena, "/admin/local-policies/%s", namespace->name);
     meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
@@ -288,7 +288,7 @@ static void on_changed(struct meta_client_watch *watch, const struct proto_zk_ev
 
 // REQUESTS
 
-static void refused_run(struct rt_task *task) {
+static void wait_refuse(struct rt_task *task) {
     struct broker_namespace_wait *wait = rt_container_of(task, struct broker_namespace_wait, task);
     wait->done(wait, NULL, RT_ECANCELED);
 }
@@ -298,7 +298,7 @@ void broker_namespace_get(struct broker_namespaces *namespaces, struct rt_bytes 
     struct broker_namespace *namespace = NULL;
     struct rt_buf full = {0};
     if (namespaces->closed) {
-        rt_task_init(&wait->task, refused_run, "broker.namespace");
+        rt_task_init(&wait->task, wait_refuse, "broker.namespace");
         rt_defer(namespaces->loop, &wait->task);
         return;
     }

@@ -13,7 +13,7 @@ static json_t *refuse(struct rt_why *why, const char *reason) {
     return NULL;
 }
 
-static bool digits_take(const char *text, int64_t *value) {
+static bool digits_parse(const char *text, int64_t *value) {
     bool is_negative = *text == '-';
     *value = 0;
     for (text += is_negative; *text >= '0' && *text <= '9'; text++) {
@@ -24,7 +24,7 @@ static bool digits_take(const char *text, int64_t *value) {
     return *text == '\0';
 }
 
-static bool int_of(const json_t *given, int64_t *value) {
+static bool int_convert(const json_t *given, int64_t *value) {
     if (json_is_integer(given)) *value = json_integer_value(given);
     if (json_is_integer(given)) return true;
     if (json_is_real(given)) {
@@ -34,13 +34,13 @@ static bool int_of(const json_t *given, int64_t *value) {
         return true;
     }
     const char *text = json_string_value(given);
-    return text && *text && digits_take(text, value);
+    return text && *text && digits_parse(text, value);
 }
 
-static json_t *int_take(const struct broker_value_shape *shape, const json_t *given,
-                        struct rt_why *why) {
+static json_t *int_parse(const struct broker_value_shape *shape, const json_t *given,
+                         struct rt_why *why) {
     int64_t value = 0;
-    if (!int_of(given, &value)) return refuse(why, "A whole number is needed");
+    if (!int_convert(given, &value)) return refuse(why, "A whole number is needed");
     if (shape->is_bounded && value < shape->min) {
         RT_IGNORE(rt_why_set(why, RT_EINVAL, "must be %lld or more", (long long)shape->min));
         return NULL;
@@ -48,7 +48,7 @@ static json_t *int_take(const struct broker_value_shape *shape, const json_t *gi
     return json_integer(value);
 }
 
-static json_t *bool_take(const json_t *given, struct rt_why *why) {
+static json_t *bool_parse(const json_t *given, struct rt_why *why) {
     const char *text = json_string_value(given);
     if (json_is_boolean(given)) return json_boolean(json_is_true(given));
     if (text && strcmp(text, "true") == 0) return json_true();
@@ -56,8 +56,8 @@ static json_t *bool_take(const json_t *given, struct rt_why *why) {
     return refuse(why, "true or false is needed");
 }
 
-static json_t *text_take(const struct broker_value_shape *shape, const json_t *given,
-                         struct rt_why *why) {
+static json_t *text_parse(const struct broker_value_shape *shape, const json_t *given,
+                          struct rt_why *why) {
     const char *text = json_string_value(given);
     if (!text) return refuse(why, "A text is needed");
     bool is_known = !shape->choices;
@@ -70,14 +70,14 @@ static json_t *text_take(const struct broker_value_shape *shape, const json_t *g
     return json_string(text);
 }
 
-static json_t *list_take(const struct broker_value_shape *shape, const json_t *given,
-                         struct rt_why *why) {
+static json_t *list_parse(const struct broker_value_shape *shape, const json_t *given,
+                          struct rt_why *why) {
     json_t *list = json_array();
     size_t i = 0;
     const json_t *item;
     if (!json_is_array(given)) goto refused;
     json_array_foreach(given, i, item) {
-        json_t *text = text_take(shape, item, why);
+        json_t *text = text_parse(shape, item, why);
         if (!text) goto drop;
         json_array_append_new(list, text);
     }
@@ -90,7 +90,7 @@ drop:
     return NULL;
 }
 
-static json_t *map_take(const json_t *given, struct rt_why *why) {
+static json_t *map_parse(const json_t *given, struct rt_why *why) {
     const char *key;
     json_t *item;
     if (!json_is_object(given)) return refuse(why, "A map is needed");
@@ -101,23 +101,23 @@ static json_t *map_take(const json_t *given, struct rt_why *why) {
 }
 
 // Clients written in Go send "" if they make no choice.
-bool broker_value_shape_misses(const struct broker_value_shape *shape, const json_t *item) {
+bool broker_value_shape_is_absent(const struct broker_value_shape *shape, const json_t *item) {
     const char *text = json_string_value(item);
     bool is_empty = shape->kind == BROKER_VALUE_TEXT && shape->choices && text && !*text;
     for (const char *const *at = shape->choices; is_empty && *at; at++) is_empty = **at != '\0';
     return !item || json_is_null(item) || is_empty;
 }
 
-static json_t *object_take(const struct broker_value_shape *shape, const json_t *given,
-                           struct rt_why *why) {
+static json_t *object_parse(const struct broker_value_shape *shape, const json_t *given,
+                            struct rt_why *why) {
     if (!json_is_object(given)) return refuse(why, "An object is needed");
     if (!shape->members) return json_deep_copy(given);
     json_t *object = json_object();
     for (const struct broker_value_member *member = shape->members; member->name; member++) {
         const json_t *item = json_object_get(given, member->name);
         json_t *value = NULL;
-        if (!broker_value_shape_misses(member->shape, item)) {
-            value = broker_value_shape_take(member->shape, item, why);
+        if (!broker_value_shape_is_absent(member->shape, item)) {
+            value = broker_value_shape_parse(member->shape, item, why);
             if (!value) {
                 RT_IGNORE(rt_why_prefix(why, RT_EINVAL, "%s", member->name));
                 json_decref(object);
@@ -131,25 +131,25 @@ static json_t *object_take(const struct broker_value_shape *shape, const json_t 
     return object;
 }
 
-static json_t *kind_take(const struct broker_value_shape *shape, const json_t *given,
-                         struct rt_why *why) {
+static json_t *parse_by_kind(const struct broker_value_shape *shape, const json_t *given,
+                             struct rt_why *why) {
     switch (shape->kind) {
-    case BROKER_VALUE_BOOL: return bool_take(given, why);
-    case BROKER_VALUE_INT: return int_take(shape, given, why);
+    case BROKER_VALUE_BOOL: return bool_parse(given, why);
+    case BROKER_VALUE_INT: return int_parse(shape, given, why);
     case BROKER_VALUE_REAL:
         return json_is_number(given) ? json_real(json_number_value(given))
                                      : refuse(why, "A number is needed");
-    case BROKER_VALUE_TEXT: return text_take(shape, given, why);
-    case BROKER_VALUE_LIST: return list_take(shape, given, why);
-    case BROKER_VALUE_MAP: return map_take(given, why);
-    case BROKER_VALUE_OBJECT: return object_take(shape, given, why);
+    case BROKER_VALUE_TEXT: return text_parse(shape, given, why);
+    case BROKER_VALUE_LIST: return list_parse(shape, given, why);
+    case BROKER_VALUE_MAP: return map_parse(given, why);
+    case BROKER_VALUE_OBJECT: return object_parse(shape, given, why);
     }
     return NULL;
 }
 
-json_t *broker_value_shape_take(const struct broker_value_shape *shape, const json_t *given,
-                                struct rt_why *why) {
-    json_t *value = kind_take(shape, given, why);
+json_t *broker_value_shape_parse(const struct broker_value_shape *shape, const json_t *given,
+                                 struct rt_why *why) {
+    json_t *value = parse_by_kind(shape, given, why);
     const char *wrong = value && shape->check ? shape->check(value) : NULL;
     if (!wrong) return value;
     json_decref(value);
@@ -164,7 +164,7 @@ static bool are_members_readable(const struct broker_value_shape *shape, const j
     const struct broker_value_member *member = shape->members;
     for (; member && member->name; member++) {
         const json_t *item = json_object_get(given, member->name);
-        if (!broker_value_shape_misses(member->shape, item) && !is_readable(member->shape, item))
+        if (!broker_value_shape_is_absent(member->shape, item) && !is_readable(member->shape, item))
             return false;
     }
     return json_is_object(given);
@@ -174,8 +174,8 @@ static bool is_readable(const struct broker_value_shape *shape, const json_t *gi
     struct rt_why why;
     int64_t number;
     if (shape->kind == BROKER_VALUE_OBJECT) return are_members_readable(shape, given);
-    if (shape->kind == BROKER_VALUE_INT) return int_of(given, &number);
-    json_t *value = kind_take(shape, given, &why);
+    if (shape->kind == BROKER_VALUE_INT) return int_convert(given, &number);
+    json_t *value = parse_by_kind(shape, given, &why);
     json_decref(value);
     return value != NULL;
 }

@@ -34,10 +34,10 @@ struct broker_value_member {
 
 // Whether a member of an object counts as not given: absent, null, or "" where that is not a valid
 // choice.
-bool broker_value_shape_misses(const struct broker_value_shape *shape, const json_t *item);
+bool broker_value_shape_is_absent(const struct broker_value_shape *shape, const json_t *item);
 // Returns the checked value as a new reference, or NULL with the reason in `why`.
-json_t *broker_value_shape_take(const struct broker_value_shape *shape, const json_t *given,
-                                struct rt_why *why);
+json_t *broker_value_shape_parse(const struct broker_value_shape *shape, const json_t *given,
+                                 struct rt_why *why);
 
 // Returns the HTTP status for a refused value: 400 for a wrong type or an unknown word, where
 // Pulsar fails to parse the JSON, and 412 for a value that is out of range or contradictory.

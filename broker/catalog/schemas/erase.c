@@ -14,7 +14,7 @@ static void erase_end(struct broker_schema_erasing *op, rt_err err) {
     op->done(op, err);
 }
 
-static void on_erased(struct meta_record_op *record, rt_err err) {
+static void on_locator_deleted(struct meta_record_op *record, rt_err err) {
     // RT_EAGAIN counts as not found: another broker has erased the locator, and a later topic has a
     // new one.
     erase_end(erasing_of(record), err == RT_EAGAIN ? RT_ENOTFOUND : err);
@@ -22,7 +22,7 @@ static void on_erased(struct meta_record_op *record, rt_err err) {
 
 static void erase_next(struct broker_schema_erasing *op);
 
-static void on_ledger(struct ledger_op *ledger, rt_err err) {
+static void on_ledger_deleted(struct ledger_op *ledger, rt_err err) {
     (void)err;  // it may be deleted already, and nothing will refer to it
     erase_next(rt_container_of(ledger, struct broker_schema_erasing, ledger));
 }
@@ -30,11 +30,11 @@ static void on_ledger(struct ledger_op *ledger, rt_err err) {
 static void erase_next(struct broker_schema_erasing *op) {
     if (op->at < op->locator.version_count) {
         int64_t id = op->locator.versions[op->at++].position.ledger;
-        return ledger_delete(op->context->ledgers, &op->ledger, id, on_ledger);
+        return ledger_delete(op->context->ledgers, &op->ledger, id, on_ledger_deleted);
     }
     const struct meta_record_arguments deletion = {META_RECORD_DELETE, rt_bytes_of(op->path),
                                                    .version = -1, .made_zxid = op->made_zxid};
-    meta_record_change(op->context->records, &op->record, &deletion, on_erased);
+    meta_record_change(op->context->records, &op->record, &deletion, on_locator_deleted);
 }
 
 // STAGING TOPICS. Their producers and open messages name versions of the target's schemas, also
@@ -42,7 +42,7 @@ static void erase_next(struct broker_schema_erasing *op) {
 
 static void staging_find(struct broker_schema_erasing *op);
 
-static void on_staging(struct meta_record_op *record, rt_err err) {
+static void on_staging_log_read(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
     if (err == RT_ENOTFOUND) return staging_find(op);
     erase_end(op, err);
@@ -72,7 +72,7 @@ static void staging_find(struct broker_schema_erasing *op) {
         staging_path(op, op->staging_topics[--op->staging_count], &log);
     if (!log.size) return erase_next(op);
     meta_record_read(op->context->records, &op->record, rt_buf_bytes(&log), &op->arena, NULL,
-                     on_staging);
+                     on_staging_log_read);
     rt_buf_fini(&log);
 }
 
@@ -118,15 +118,15 @@ void broker_schema_erase(const struct managed_context *context, struct broker_sc
 // THE PERSISTENT TWIN of a non-persistent topic, or the target of a staging topic: the record of
 // its partitions, then its log
 
-static void on_twin(struct meta_record_op *record, rt_err err) {
+static void on_twin_read(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
     const char *log = op->twin_log;
     if (err != RT_ENOTFOUND) return erase_end(op, err);
     op->twin_log = NULL;
-    record_read(op, log ? log : op->path, log ? on_twin : on_locator);
+    record_read(op, log ? log : op->path, log ? on_twin_read : on_locator);
 }
 
-static void twin_find(struct broker_schema_erasing *op, struct broker_name twin) {
+static void twin_topic_find(struct broker_schema_erasing *op, struct broker_name twin) {
     struct rt_buf path = {0};
     twin.is_persistent = true;
     rt_buf_print(&path, "/managed-ledgers/");
@@ -134,7 +134,7 @@ static void twin_find(struct broker_schema_erasing *op, struct broker_name twin)
     op->twin_log = rt_arena_text(&op->arena, rt_buf_bytes(&path));
     rt_buf_clear(&path);
     broker_partitions_path(&twin, &path);
-    record_read(op, rt_arena_text(&op->arena, rt_buf_bytes(&path)), on_twin);
+    record_read(op, rt_arena_text(&op->arena, rt_buf_bytes(&path)), on_twin_read);
     rt_buf_fini(&path);
 }
 
@@ -150,5 +150,5 @@ void broker_schema_erase_of(const struct managed_context *context, struct broker
         (void)broker_half_role_of(topic, &twin.local);
     else if (topic->is_persistent)
         return record_read(op, op->path, on_locator);
-    twin_find(op, twin);
+    twin_topic_find(op, twin);
 }

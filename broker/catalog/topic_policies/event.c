@@ -25,7 +25,7 @@ static json_t *text_json(struct rt_bytes text) {
     return json_stringn((const char *)text.data, text.size);
 }
 
-static json_t *completed(const json_t *policies, bool is_global) {
+static json_t *with_defaults(const json_t *policies, bool is_global) {
     json_t *all = json_object(), *value;
     const char *name;
     for (unsigned i = 0; i < COLLECTIONS; i++)
@@ -54,8 +54,8 @@ static json_t *policies_of(const json_t *event) {
 }
 
 // Collects the members that the schema has not taken.
-static void more_collect(const struct broker_avro_schema *schema, struct rt_bytes value,
-                         const json_t *policies, struct rt_buf *more) {
+static void extra_fields_collect(const struct broker_avro_schema *schema, struct rt_bytes value,
+                                 const json_t *policies, struct rt_buf *more) {
     json_t *event = NULL, *left = json_object(), *member;
     const char *name;
     if (!broker_avro_decode(schema, value, &event)) {
@@ -71,11 +71,11 @@ static void more_collect(const struct broker_avro_schema *schema, struct rt_byte
 rt_err topic_event_encode(const struct broker_avro_schema *schema, const struct broker_name *topic,
                           const char *cluster, bool is_global, const json_t *policies,
                           struct rt_buf *value, struct rt_buf *more) {
-    json_t *all = completed(policies, is_global);
+    json_t *all = with_defaults(policies, is_global);
     json_t *event = event_json(topic, cluster, is_global, all);
     size_t before = value->size;
     rt_err err = broker_avro_encode(schema, event, value);
-    if (!err) more_collect(schema, rt_bytes_skip(rt_buf_bytes(value), before), all, more);
+    if (!err) extra_fields_collect(schema, rt_bytes_skip(rt_buf_bytes(value), before), all, more);
     json_decref(event);
     json_decref(all);
     return err;

@@ -76,12 +76,12 @@ struct topic_policies {
     struct rt_task client_closed;
 };
 
-// Reads all that is in the topic now, then calls policy_space_read, at the latest after the request
-// timeout.
+// Reads all that is in the topic now, then calls policy_space_read_done, at the latest after the
+// request timeout.
 void policy_space_refresh(struct policy_space *space);
 void policy_space_follow(struct policy_space *space);  // the same without a limit
 // Answers the waiting requests.
-void policy_space_read(struct policy_space *space, rt_err err);
+void policy_space_read_done(struct policy_space *space, rt_err err);
 // Replaces the table by one that was read from the beginning.
 void policy_space_replace(struct policy_space *space, struct policy_table *table);
 void policy_space_changed(struct policy_space *space, const char *topic);
@@ -95,6 +95,6 @@ void policy_changes_run(struct policy_space *space, rt_err err);
 void policy_changes_cancel(struct policy_space *space);
 
 // Called when a search, reader or writer has ended.
-void policy_part_closed(struct topic_policies *all);
+void policy_child_closed(struct topic_policies *all);
 
 #endif

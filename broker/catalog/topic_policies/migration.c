@@ -65,12 +65,12 @@ struct topic_policies_migration {
     struct rt_task *closed;  // NULL: not closing
 };
 
-static void next(struct topic_policies_migration *self);
+static void path_next(struct topic_policies_migration *self);
 
 // PLACES
 
-static void place_push(struct topic_policies_migration *self, const char *parent,
-                       struct rt_bytes name) {
+static void path_push(struct topic_policies_migration *self, const char *parent,
+                      struct rt_bytes name) {
     size_t size = strlen(parent);
     struct place *place = rt_alloc_zero(1, sizeof(*place) + size + 1 + name.size + 1);
     memcpy(place->path, parent, size);
@@ -79,12 +79,12 @@ static void place_push(struct topic_policies_migration *self, const char *parent
     rt_list_push_front(&self->places, &place->link);
 }
 
-static struct place *place_of(const struct topic_policies_migration *self) {
+static struct place *current_path(const struct topic_policies_migration *self) {
     return rt_container_of(self->places.next, struct place, link);
 }
 
-static void place_drop(struct topic_policies_migration *self) {
-    struct place *place = place_of(self);
+static void path_pop(struct topic_policies_migration *self) {
+    struct place *place = current_path(self);
     json_decref(self->record);
     json_decref(self->former);
     self->record = self->former = NULL;
@@ -114,12 +114,12 @@ static bool topic_of(const struct place *place, struct rt_buf *full, struct brok
 
 // THE END of a round over all records
 
-static void places_drop(struct topic_policies_migration *self) {
-    while (!rt_list_is_empty(&self->places)) place_drop(self);
+static void paths_drop(struct topic_policies_migration *self) {
+    while (!rt_list_is_empty(&self->places)) path_pop(self);
 }
 
 static void round_end(struct topic_policies_migration *self) {
-    places_drop(self);
+    paths_drop(self);
     rt_arena_fini(&self->arena);
     self->is_busy = self->has_lock = false;
     if (self->moved)
@@ -139,25 +139,25 @@ static void on_unlocked(struct meta_record_op *op, rt_err err) {
 static void fail(struct topic_policies_migration *self, const char *why) {
     if (!self->closed)
         rt_log_warn("broker", "topic policies were not moved to __change_events record=%s why=%s",
-                    place_of(self)->path, why);
+                    current_path(self)->path, why);
     self->again_s = RT_RETRY_RARE.first_ms / 1000;
-    places_drop(self);
-    next(self);
+    paths_drop(self);
+    path_next(self);
 }
 
 // Skips the rest of this namespace after a failure. Other namespaces go on, since each has its own
 // __change_events.
 static void namespace_fail(struct topic_policies_migration *self, const char *why) {
-    char *parent = rt_strdup(place_of(self)->path);
+    char *parent = rt_strdup(current_path(self)->path);
     size_t size = (size_t)(strrchr(parent, '/') + 1 - parent);
     if (!self->closed)
         rt_log_warn("broker", "topic policies were not moved to __change_events record=%s why=%s",
                     parent, why);
     self->again_s = RT_RETRY_RARE.first_ms / 1000;
-    while (!rt_list_is_empty(&self->places) && strncmp(place_of(self)->path, parent, size) == 0)
-        place_drop(self);
+    while (!rt_list_is_empty(&self->places) && strncmp(current_path(self)->path, parent, size) == 0)
+        path_pop(self);
     rt_free(parent);
-    next(self);
+    path_next(self);
 }
 
 // MOVING one record
@@ -167,8 +167,8 @@ static void on_removed(struct topic_policies_change *change, rt_err err) {
         rt_container_of(change, struct topic_policies_migration, change);
     self->is_changing = false;
     if (err) return namespace_fail(self, change->why.text);
-    place_drop(self);
-    next(self);
+    path_pop(self);
+    path_next(self);
 }
 
 // Removes the event that was just written, because the topic was deleted meanwhile, perhaps before
@@ -176,7 +176,7 @@ static void on_removed(struct topic_policies_change *change, rt_err err) {
 static void event_remove(struct topic_policies_migration *self) {
     struct rt_buf full = {0};
     struct broker_name topic;
-    bool is_valid = topic_of(place_of(self), &full, &topic);
+    bool is_valid = topic_of(current_path(self), &full, &topic);
     assert(is_valid);  // the event was written
     self->change.edit = NULL;
     self->change.done = on_removed;
@@ -188,12 +188,12 @@ static void event_remove(struct topic_policies_migration *self) {
 static void on_marked(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
-    if (err == RT_EAGAIN) return next(self);  // it was changed meanwhile
+    if (err == RT_EAGAIN) return path_next(self);  // it was changed meanwhile
     if (err == RT_ENOTFOUND) return event_remove(self);
     if (err) return fail(self, rt_err_text(err));
     self->moved++;
-    place_drop(self);
-    next(self);
+    path_pop(self);
+    path_next(self);
 }
 
 static void on_changed(struct topic_policies_change *change, rt_err err) {
@@ -206,7 +206,7 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
     if (err)
         namespace_fail(self, change->why.text);
     else
-        meta_record_write(self->records, &self->op, rt_bytes_of(place_of(self)->path),
+        meta_record_write(self->records, &self->op, rt_bytes_of(current_path(self)->path),
                           rt_buf_bytes(&text), self->version, on_marked);
     rt_buf_fini(&text);
 }
@@ -214,7 +214,7 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
 // Merges the record's policies, which were in force until now, into the event. A policy that only
 // the event has is kept if it was never in the record. Otherwise it was removed from the record
 // after being moved, perhaps by an attempt that crashed.
-static void edit(struct topic_policies_change *change, json_t *policies) {
+static void policies_edit(struct topic_policies_change *change, json_t *policies) {
     const struct topic_policies_migration *self =
         rt_container_of(change, const struct topic_policies_migration, change);
     const char *name;
@@ -230,8 +230,8 @@ static void edit(struct topic_policies_change *change, json_t *policies) {
     json_object_del(policies, noted);
 }
 
-static void move(struct topic_policies_migration *self) {
-    const struct place *place = place_of(self);
+static void record_migrate(struct topic_policies_migration *self) {
+    const struct place *place = current_path(self);
     struct rt_buf full = {0};
     struct broker_name topic;
     json_t *record = NULL;
@@ -240,8 +240,8 @@ static void move(struct topic_policies_migration *self) {
     if (err || !has_any || !topic_of(place, &full, &topic)) {
         // Skips the record silently: a damaged one is reported when its topic is loaded.
         json_decref(record);
-        place_drop(self);
-        next(self);
+        path_pop(self);
+        path_next(self);
     } else {
         json_decref(self->former);
         self->former = self->record;
@@ -249,7 +249,7 @@ static void move(struct topic_policies_migration *self) {
         self->version = self->op.version;
         self->is_changing = true;
         self->change = (struct topic_policies_change){
-            .edit = edit,
+            .edit = policies_edit,
             .done = on_changed,
             .is_global = strncmp(place->path + strlen(root), "global", 6) == 0};
         topic_policies_set(self->policies, &topic, &self->change);
@@ -260,11 +260,11 @@ static void move(struct topic_policies_migration *self) {
 // NAMES of the policies are written to the record before the policies go into the event. So the
 // next attempt after a crash knows which policies of the event came from the record.
 
-static void on_noted(struct meta_record_op *op, rt_err err) {
+static void on_names_written(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
     if (err && err != RT_EAGAIN && err != RT_ENOTFOUND) return fail(self, rt_err_text(err));
-    next(self);  // reads the record again
+    path_next(self);  // reads the record again
 }
 
 // Adds the names that the record lacks. Returns whether there were any.
@@ -286,16 +286,16 @@ static bool names_add(json_t *record) {
     return has_new;
 }
 
-static void note_and_move(struct topic_policies_migration *self) {
+static void names_record_and_move(struct topic_policies_migration *self) {
     json_t *record = NULL;
     struct rt_buf text = {0};
     bool is_valid = !rt_json_parse(self->op.data, &record, NULL) && json_is_object(record);
     if (is_valid && names_add(record)) {
         rt_json_print(record, &text);
-        meta_record_write(self->records, &self->op, rt_bytes_of(place_of(self)->path),
-                          rt_buf_bytes(&text), self->op.version, on_noted);
+        meta_record_write(self->records, &self->op, rt_bytes_of(current_path(self)->path),
+                          rt_buf_bytes(&text), self->op.version, on_names_written);
     } else {
-        move(self);
+        record_migrate(self);
     }
     rt_buf_fini(&text);
     json_decref(record);
@@ -309,9 +309,9 @@ static void on_locked(struct meta_record_op *op, rt_err err) {
     self->has_lock = !err;
     if (err) {  // another broker does it
         self->again_s = RT_RETRY_RARE.first_ms / 1000;
-        places_drop(self);
+        paths_drop(self);
     }
-    next(self);  // reads the record again
+    path_next(self);  // reads the record again
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -320,10 +320,10 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) return fail(self, rt_err_text(err));
     if (err && self->record) return event_remove(self);
     if (err || topic_policies_were_moved(op->data, op->version)) {
-        place_drop(self);
-        return next(self);
+        path_pop(self);
+        return path_next(self);
     }
-    if (self->has_lock) return note_and_move(self);
+    if (self->has_lock) return names_record_and_move(self);
     meta_record_create_ephemeral(self->records, &self->op, rt_bytes_of(lock), RT_BYTES("", 0),
                                  on_locked);
 }
@@ -331,25 +331,25 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 static void on_list(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(op, struct topic_policies_migration, op);
-    struct place *parent = place_of(self);
+    struct place *parent = current_path(self);
     if (err && err != RT_ENOTFOUND) return fail(self, rt_err_text(err));
     rt_list_remove(&parent->link);
     for (size_t i = 0; !err && i < op->name_count; i++) {
         // Non-persistent topics have no policies.
         if (!rt_bytes_equal(op->names[i], RT_BYTES_LITERAL("non-persistent")))
-            place_push(self, parent->path, op->names[i]);
+            path_push(self, parent->path, op->names[i]);
     }
     rt_free(parent);
-    next(self);
+    path_next(self);
 }
 
-static void next(struct topic_policies_migration *self) {
+static void path_next(struct topic_policies_migration *self) {
     if (self->closed) return round_end(self);
     if (rt_list_is_empty(&self->places)) {
         if (!self->has_lock) return round_end(self);
         return meta_record_delete(self->records, &self->op, rt_bytes_of(lock), -1, on_unlocked);
     }
-    const struct place *place = place_of(self);
+    const struct place *place = current_path(self);
     rt_arena_clear(&self->arena);
     if (is_topic(place))
         meta_record_read(self->records, &self->op, rt_bytes_of(place->path), &self->arena, NULL,
@@ -359,14 +359,14 @@ static void next(struct topic_policies_migration *self) {
                          on_list);
 }
 
-static void begin(struct rt_timer *timer) {
+static void round_fire(struct rt_timer *timer) {
     struct topic_policies_migration *self =
         rt_container_of(timer, struct topic_policies_migration, timer);
     self->is_busy = true;
     self->again_s = INTERVAL_S;
-    place_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("global"));
-    place_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("local"));
-    next(self);
+    path_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("global"));
+    path_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("local"));
+    path_next(self);
 }
 
 // OPENING AND CLOSING
@@ -376,7 +376,7 @@ struct topic_policies_migration *topic_policies_migrate(struct topic_policies *p
     self->policies = policies;
     self->records = policies->options.registry.context->records;
     rt_list_init(&self->places);
-    rt_timer_init(&self->timer, policies->loop, begin, "broker.topic_policies_moving");
+    rt_timer_init(&self->timer, policies->loop, round_fire, "broker.topic_policies_moving");
     rt_timer_after(&self->timer, 0);
     return self;
 }

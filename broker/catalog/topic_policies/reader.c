@@ -58,7 +58,7 @@ static void reader_maybe_free(struct policy_reader *reader) {
     struct topic_policies *all = reader->all;
     if (reader->consumer || reader->is_fetching) return;
     reader_free(reader);
-    policy_part_closed(all);
+    policy_child_closed(all);
 }
 
 static void on_closed(struct rt_task *task) {
@@ -130,7 +130,7 @@ static void event_apply(struct policy_reader *reader, const struct broker_avro_s
     topic_event_fini(&event);
 }
 
-static void go_on(struct policy_reader *reader);
+static void reader_continue(struct policy_reader *reader);
 
 static void on_schema(struct broker_schema_op *op, rt_err err) {
     struct policy_reader *reader = rt_container_of(op, struct policy_reader, op);
@@ -154,7 +154,7 @@ static void on_schema(struct broker_schema_op *op, rt_err err) {
     if (err) return reader_fail(reader, "the schema of an event cannot be read");
     event_apply(reader, &schema->avro, rt_buf_bytes(&reader->key), rt_buf_bytes(&reader->value),
                 rt_buf_bytes(&reader->extra));
-    go_on(reader);
+    reader_continue(reader);
 }
 
 // Appends the schema id of __change_events. It differs from the topic's path if the namespace's
@@ -193,7 +193,7 @@ static struct rt_bytes extra_of(const struct client_message *message) {
     return RT_BYTES(NULL, 0);
 }
 
-static void event_take(struct policy_reader *reader, const struct client_message *message) {
+static void message_handle(struct policy_reader *reader, const struct client_message *message) {
     struct rt_bytes value = message->is_null ? RT_BYTES(NULL, 0) : message->data;
     struct rt_bytes extra = extra_of(message);
     bool has_version = value.size && message->schema_version.size &&
@@ -214,7 +214,7 @@ static void event_take(struct policy_reader *reader, const struct client_message
 
 static void on_record(struct meta_record_op *op, rt_err err);
 
-static void on_more(struct client_more *more, client_result result, bool has_more) {
+static void on_has_more(struct client_more *more, client_result result, bool has_more) {
     struct policy_reader *reader = rt_container_of(more, struct policy_reader, more);
     struct policy_space *space = reader->space;
     reader->is_asking = false;
@@ -225,32 +225,32 @@ static void on_more(struct client_more *more, client_result result, bool has_mor
     // Also asks again during a schema fetch, because the client already counts the event that waits
     // for it as read.
     reader->asks_again |= has_more || reader->is_fetching;
-    if (reader->asks_again) return go_on(reader);
+    if (reader->asks_again) return reader_continue(reader);
     if (!reader->is_whole) {
         reader->is_whole = true;
         policy_space_replace(space, &reader->table);
     }
-    policy_space_read(space, RT_OK);
+    policy_space_read_done(space, RT_OK);
 }
 
 // Takes all messages that have arrived. If a request waits for the end of the topic, then asks
 // whether there are more.
-static void go_on(struct policy_reader *reader) {
+static void reader_continue(struct policy_reader *reader) {
     const struct client_message *message;
     while (!reader->is_fetching && (message = client_consumer_take(reader->consumer)))
-        event_take(reader, message);
+        message_handle(reader, message);
     if (reader->is_fetching || reader->is_asking || !reader->asks_again || reader->awaits_message)
         return;
     reader->asks_again = false;
     reader->is_asking = true;
-    reader->more.done = on_more;
+    reader->more.done = on_has_more;
     client_consumer_has_more(reader->consumer, &reader->more);
 }
 
 static void on_arrived(struct client_consumer_owner *owner) {
     struct policy_reader *reader = rt_container_of(owner, struct policy_reader, owner);
     reader->awaits_message = false;  // the client may discard it, because it is damaged
-    if (reader->space && reader->is_open) go_on(reader);
+    if (reader->space && reader->is_open) reader_continue(reader);
 }
 
 static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
@@ -258,7 +258,7 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
     if (!reader->space) return;
     if (result) return reader_fail(reader, why);
     reader->is_open = reader->asks_again = true;
-    go_on(reader);
+    reader_continue(reader);
 }
 
 // The topic was deleted, perhaps with its namespace.
@@ -294,7 +294,7 @@ static void reader_open(struct policy_space *space) {
 
 // SEARCHING for the topic. It may be partitioned or not, so two records are watched.
 
-static void search_go_on(struct policy_space *space) {
+static void search_continue(struct policy_space *space) {
     static const char *const parents[] = {"/managed-ledgers", "/admin/partitioned-topics"};
     struct rt_buf path = {0};
     rt_buf_print(&path, "%s/%s/persistent/%s", parents[space->search.at], space->name,
@@ -310,7 +310,7 @@ static void search_begin(struct policy_space *space) {
     space->search.again = false;
     space->search.at = 0;
     space->all->open++;
-    search_go_on(space);
+    search_continue(space);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -318,7 +318,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     struct topic_policies *all = space->all;
     struct policy_table none = {0};
     if (!all->is_closing && err == RT_ENOTFOUND && ++space->search.at < 2)
-        return search_go_on(space);
+        return search_continue(space);
     space->search.is_busy = false;
     if (!all->is_closing && space->search.again) {
         search_begin(space);
@@ -326,11 +326,11 @@ static void on_record(struct meta_record_op *op, rt_err err) {
         reader_open(space);
     } else if (!all->is_closing && err == RT_ENOTFOUND) {
         policy_space_replace(space, &none);
-        policy_space_read(space, RT_OK);
+        policy_space_read_done(space, RT_OK);
     } else if (!all->is_closing) {
         rt_timer_retry(&space->retry, RT_RETRY_NORMAL);
     }
-    policy_part_closed(all);
+    policy_child_closed(all);
 }
 
 static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
@@ -354,6 +354,6 @@ void policy_space_follow(struct policy_space *space) {
         search_begin(space);
     } else if (reader->is_open) {
         reader->asks_again = true;
-        go_on(reader);
+        reader_continue(reader);
     }
 }

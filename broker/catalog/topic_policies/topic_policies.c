@@ -6,20 +6,20 @@
 
 // REQUESTS travel from the loop of the topic to that of the policies, and back.
 
-static void ask_back(struct rt_task *task) {
+static void request_callback(struct rt_task *task) {
     struct topic_policies_ask *ask = rt_container_of(task, struct topic_policies_ask, task);
     rt_free(ask->space);
     rt_free(ask->topic);
     ask->done(ask, ask->err);
 }
 
-static void ask_end(struct topic_policies_ask *ask, rt_err err) {
+static void request_end(struct topic_policies_ask *ask, rt_err err) {
     ask->err = err;
-    rt_task_init(&ask->task, ask_back, "broker.topic_policies_known");
+    rt_task_init(&ask->task, request_callback, "broker.topic_policies_known");
     rt_post(ask->loop, &ask->task);
 }
 
-static void ask_answer(const struct policy_space *space, struct topic_policies_ask *ask) {
+static void request_reply(const struct policy_space *space, struct topic_policies_ask *ask) {
     const struct policy_item *item = policy_table_find(&space->table, ask->topic);
     const json_t *local = item ? item->policies[0] : NULL;
     const json_t *global = item ? item->policies[1] : NULL;
@@ -32,27 +32,27 @@ static void ask_answer(const struct policy_space *space, struct topic_policies_a
         if (json_object_size(merged)) rt_json_print(merged, &ask->record);
         json_decref(merged);
     }
-    ask_end(ask, RT_OK);
+    request_end(ask, RT_OK);
 }
 
 // NAMESPACES
 
-static void asks_end(struct policy_space *space, rt_err err) {
+static void requests_end(struct policy_space *space, rt_err err) {
     while (!rt_list_is_empty(&space->asks)) {
         struct topic_policies_ask *ask =
             rt_container_of(rt_list_pop_front(&space->asks), struct topic_policies_ask, link);
         if (err)
-            ask_end(ask, err);
+            request_end(ask, err);
         else
-            ask_answer(space, ask);
+            request_reply(space, ask);
     }
 }
 
-void policy_space_read(struct policy_space *space, rt_err err) {
+void policy_space_read_done(struct policy_space *space, rt_err err) {
     rt_timer_cancel(&space->deadline);
     if (!err) space->is_known = space->was_read = true;
     if (!err) space->has_failed = false;
-    asks_end(space, err);
+    requests_end(space, err);
     policy_changes_run(space, err);
 }
 
@@ -61,7 +61,7 @@ void policy_space_read(struct policy_space *space, rt_err err) {
 // learn of changes later.
 static void deadline_fire(struct rt_timer *timer) {
     struct policy_space *space = rt_container_of(timer, struct policy_space, deadline);
-    policy_space_read(space, RT_ETIMEDOUT);
+    policy_space_read_done(space, RT_ETIMEDOUT);
     policy_reader_check(space);
 }
 
@@ -70,7 +70,7 @@ static void retry_fire(struct rt_timer *timer) {
     if (!space->reader) policy_space_follow(space);
 }
 
-static struct policy_space *space_get(struct topic_policies *all, const char *name) {
+static struct policy_space *namespace_ensure(struct topic_policies *all, const char *name) {
     struct policy_space *space = NULL;
     size_t size = strlen(name);
     HASH_FIND(hh, all->spaces, name, size, space);
@@ -92,11 +92,11 @@ void policy_space_refresh(struct policy_space *space) {
     policy_space_follow(space);
 }
 
-static void ask_arrive(struct rt_task *task) {
+static void on_request(struct rt_task *task) {
     struct topic_policies_ask *ask = rt_container_of(task, struct topic_policies_ask, task);
-    if (ask->policies->is_closing) return ask_end(ask, RT_ECANCELED);
-    struct policy_space *space = space_get(ask->policies, ask->space);
-    if (space->is_known && !ask->is_exact) return ask_answer(space, ask);
+    if (ask->policies->is_closing) return request_end(ask, RT_ECANCELED);
+    struct policy_space *space = namespace_ensure(ask->policies, ask->space);
+    if (space->is_known && !ask->is_exact) return request_reply(space, ask);
     rt_list_push_back(&space->asks, &ask->link);
     policy_space_refresh(space);
 }
@@ -117,7 +117,7 @@ void topic_policies_get(struct topic_policies *policies, struct rt_loop *loop,
     ask->loop = loop;
     ask->policies = policies;
     names_copy(topic, &ask->space, &ask->topic);
-    rt_task_init(&ask->task, ask_arrive, "broker.topic_policies_ask");
+    rt_task_init(&ask->task, on_request, "broker.topic_policies_ask");
     rt_post(policies->loop, &ask->task);
 }
 
@@ -125,11 +125,11 @@ void topic_policies_set(struct topic_policies *policies, const struct broker_nam
                         struct topic_policies_change *change) {
     names_copy(topic, &change->space, &change->topic);
     change->is_written = false;
-    struct policy_space *space = space_get(policies, change->space);
+    struct policy_space *space = namespace_ensure(policies, change->space);
     bool is_first = rt_list_is_empty(&space->changes);
     rt_list_push_back(&space->changes, &change->link);
     if (policies->is_closing) return policy_changes_cancel(space);
-    if (is_first) policy_space_refresh(space);  // policy_space_read continues
+    if (is_first) policy_space_refresh(space);  // policy_space_read_done continues
 }
 
 // CHANGES OF THE TABLE
@@ -204,7 +204,7 @@ static void maybe_closed(struct topic_policies *all) {
     all->client = NULL;
 }
 
-void policy_part_closed(struct topic_policies *all) {
+void policy_child_closed(struct topic_policies *all) {
     all->open--;
     maybe_closed(all);
 }
@@ -218,11 +218,11 @@ void topic_policies_close(struct topic_policies *policies, struct rt_task *close
         rt_timer_cancel(&space->retry);
         policy_search_end(space);
         policy_reader_drop(space);
-        asks_end(space, RT_ECANCELED);
+        requests_end(space, RT_ECANCELED);
         policy_changes_cancel(space);
     }
     policies->closed = closed;
-    policy_part_closed(policies);
+    policy_child_closed(policies);
 }
 
 void topic_policies_free(struct topic_policies *policies) {

@@ -17,7 +17,7 @@ struct policy_writer {
     bool is_open, is_sending;
 };
 
-static void change_tell(struct rt_task *task) {
+static void change_notify(struct rt_task *task) {
     struct topic_policies_change *change =
         rt_container_of(task, struct topic_policies_change, task);
     rt_free(change->space);
@@ -29,7 +29,7 @@ static void change_end(struct policy_space *space, rt_err err) {
     struct topic_policies_change *change =
         rt_container_of(rt_list_pop_front(&space->changes), struct topic_policies_change, link);
     change->err = err;
-    rt_task_init(&change->task, change_tell, "broker.topic_policies_changed");
+    rt_task_init(&change->task, change_notify, "broker.topic_policies_changed");
     rt_defer(space->all->loop, &change->task);
 }
 
@@ -43,7 +43,7 @@ static void on_closed(struct rt_task *task) {
     struct policy_writer *writer = rt_container_of(task, struct policy_writer, closed);
     struct topic_policies *all = writer->all;
     rt_free(writer);
-    policy_part_closed(all);
+    policy_child_closed(all);
 }
 
 static void writer_drop(struct policy_space *space) {
@@ -157,8 +157,8 @@ static void event_send(struct policy_space *space, const json_t *policies) {
 
 // Returns the policies after the change, or NULL if there are none. Sets `is_same` if nothing
 // changes.
-static json_t *edited(const struct policy_space *space, struct topic_policies_change *change,
-                      bool *is_same) {
+static json_t *edited_copy(const struct policy_space *space, struct topic_policies_change *change,
+                           bool *is_same) {
     const struct policy_item *item = policy_table_find(&space->table, change->topic);
     const json_t *before = item ? item->policies[change->is_global] : NULL;
     json_t *after = before ? json_deep_copy(before) : json_object();
@@ -173,11 +173,11 @@ static json_t *edited(const struct policy_space *space, struct topic_policies_ch
 }
 
 // Runs the first change. If nothing changes it opens no producer, which would create the topic.
-static void change_run(struct policy_space *space) {
+static void change_apply(struct policy_space *space) {
     const struct policy_writer *writer = space->writer;
     bool is_same = false;
     if (writer && (writer->is_sending || !writer->is_open)) return;
-    json_t *after = edited(space, change_of(space), &is_same);
+    json_t *after = edited_copy(space, change_of(space), &is_same);
     if (is_same) {
         change_end(space, RT_OK);
         policy_changes_run(space, RT_OK);
@@ -211,7 +211,7 @@ void policy_changes_run(struct policy_space *space, rt_err err) {
         change_end(space, RT_OK);
         policy_changes_run(space, RT_OK);
     } else {
-        change_run(space);
+        change_apply(space);
     }
 }
 

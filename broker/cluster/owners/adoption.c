@@ -19,15 +19,15 @@ static void round_end(struct broker_adoption *self) {
     if (self->closed) rt_defer(self->owners->loop, self->closed);
 }
 
-static void list(struct broker_adoption *self, struct rt_arena *arena, const char *path,
-                 meta_record_done_fn *done) {
+static void children_list(struct broker_adoption *self, struct rt_arena *arena, const char *path,
+                          meta_record_done_fn *done) {
     self->is_listing = true;
     meta_record_list(self->owners->options.access->records, &self->op, rt_bytes_of(path), arena,
                      NULL, done);
 }
 
 // Treats a failed listing as empty. The next round lists again.
-static struct broker_adoption *listed(struct meta_record_op *op, rt_err err) {
+static struct broker_adoption *listing_end(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = rt_container_of(op, struct broker_adoption, op);
     self->is_listing = false;
     if (err) op->name_count = 0;
@@ -36,7 +36,7 @@ static struct broker_adoption *listed(struct meta_record_op *op, rt_err err) {
 
 // BUNDLES of one namespace, one after the other
 
-static void space_next(struct broker_adoption *self);
+static void namespace_next(struct broker_adoption *self);
 static void orphan_next(struct broker_adoption *self);
 
 // Returns whether this broker should take the current bundle. All brokers search, and each takes
@@ -48,13 +48,13 @@ static bool is_our_turn(struct broker_adoption *self) {
     broker_range_print(&self->orphans[self->orphan - 1], range);
     const char *name =
         rt_arena_print(&self->lists, "%.*s/%s", (int)space.size, (const char *)space.data, range);
-    if (!broker_peers_can_choose(peers) || !owners_groups_know(self->owners, name)) return false;
+    if (!broker_peers_can_choose(peers) || !owners_groups_ensure(self->owners, name)) return false;
     const struct broker_peer *chosen = broker_peers_choose(peers, name);
     return chosen && broker_peer_is_self(chosen);
 }
 
-static void ask(struct broker_adoption *self, bool takes,
-                void (*done)(struct broker_ask *ask, rt_err err)) {
+static void owner_request(struct broker_adoption *self, bool takes,
+                          void (*done)(struct broker_ask *owner_request, rt_err err)) {
     self->ask = (struct broker_ask){.space = self->spaces[self->space - 1],
                                     .hash = self->orphans[self->orphan - 1].low,
                                     .only_looks = !takes,
@@ -63,29 +63,30 @@ static void ask(struct broker_adoption *self, bool takes,
     broker_owners_ask(self->owners, self->owners->loop, &self->ask);
 }
 
-static void on_taken(struct broker_ask *ask, rt_err err) {
+static void on_adopted(struct broker_ask *owner_request, rt_err err) {
     (void)err;  // another broker may have taken it first
-    rt_arena_fini(&ask->arena);
-    orphan_next(rt_container_of(ask, struct broker_adoption, ask));
+    rt_arena_fini(&owner_request->arena);
+    orphan_next(rt_container_of(owner_request, struct broker_adoption, ask));
 }
 
-static void on_looked(struct broker_ask *done, rt_err err) {
+static void on_owner_known(struct broker_ask *done, rt_err err) {
     struct broker_adoption *self = rt_container_of(done, struct broker_adoption, ask);
     bool is_free = !err && done->owner == BROKER_OWNER_NOBODY;
     rt_arena_fini(&done->arena);
-    if (is_free && !self->is_over && is_our_turn(self)) return ask(self, true, on_taken);
+    if (is_free && !self->is_over && is_our_turn(self))
+        return owner_request(self, true, on_adopted);
     orphan_next(self);
 }
 
 static void orphan_next(struct broker_adoption *self) {
-    if (self->is_over || self->orphan == self->orphan_count) return space_next(self);
+    if (self->is_over || self->orphan == self->orphan_count) return namespace_next(self);
     self->orphan++;
-    ask(self, false, on_looked);
+    owner_request(self, false, on_owner_known);
 }
 
 // Keeps only bundles that have topics.
 static void on_topics(struct meta_record_op *op, rt_err err) {
-    struct broker_adoption *self = listed(op, err);
+    struct broker_adoption *self = listing_end(op, err);
     struct rt_bytes space = self->spaces[self->space - 1];
     bool *has_topics = rt_arena_zero(&self->lists, self->orphan_count + 1, sizeof(bool));
     struct rt_buf full = {0};
@@ -112,10 +113,10 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
 // Keeps only bundles without an ownership record. In the first round a record may belong to this
 // broker's former process, whose session lives on for a while; a lookup then takes the bundle back.
 static void on_owned(struct meta_record_op *op, rt_err err) {
-    struct broker_adoption *self = listed(op, err);
+    struct broker_adoption *self = listing_end(op, err);
     struct rt_bytes space = self->spaces[self->space - 1];
     size_t count = 0;
-    if (err && err != RT_ENOTFOUND) return space_next(self);
+    if (err && err != RT_ENOTFOUND) return namespace_next(self);
     for (size_t k = 0; k < self->orphan_count; k++) {
         char text[BROKER_RANGE_TEXT_SIZE];
         bool is_owned = false;
@@ -125,26 +126,27 @@ static void on_owned(struct meta_record_op *op, rt_err err) {
         if (!is_owned || !self->has_searched) self->orphans[count++] = self->orphans[k];
     }
     self->orphan_count = count;
-    if (!count || self->is_over) return space_next(self);
-    list(self, &self->lists,
-         rt_arena_print(&self->lists, "/managed-ledgers/%.*s/persistent", (int)space.size,
-                        (const char *)space.data),
-         on_topics);
+    if (!count || self->is_over) return namespace_next(self);
+    children_list(self, &self->lists,
+                  rt_arena_print(&self->lists, "/managed-ledgers/%.*s/persistent", (int)space.size,
+                                 (const char *)space.data),
+                  on_topics);
 }
 
-static void on_bounds(struct broker_bundle_ranges_wait *wait,
-                      const struct broker_bundle_ranges_space *space, rt_err err) {
+static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
+                             const struct broker_bundle_ranges_space *space, rt_err err) {
     struct broker_adoption *self = rt_container_of(wait, struct broker_adoption, wait);
-    if (err || !space->bundles || self->is_over) return space_next(self);
+    if (err || !space->bundles || self->is_over) return namespace_next(self);
     self->orphan_count = broker_bundles_count(space->bundles);
     self->orphans = rt_arena_zero(&self->lists, self->orphan_count + 1, sizeof(*self->orphans));
     for (size_t i = 0; i < self->orphan_count; i++) {
-        if (!broker_bundle_at(space->bundles, i, &self->orphans[i])) return space_next(self);
+        if (!broker_bundle_at(space->bundles, i, &self->orphans[i])) return namespace_next(self);
     }
-    list(self, &self->lists, rt_arena_print(&self->lists, "/namespace/%s", space->name), on_owned);
+    children_list(self, &self->lists, rt_arena_print(&self->lists, "/namespace/%s", space->name),
+                  on_owned);
 }
 
-static void space_next(struct broker_adoption *self) {
+static void namespace_next(struct broker_adoption *self) {
     rt_arena_clear(&self->lists);
     self->orphan = self->orphan_count = 0;
     if (self->is_over || self->space == self->space_count) return round_end(self);
@@ -155,8 +157,8 @@ static void space_next(struct broker_adoption *self) {
 
 static void tenant_next(struct broker_adoption *self);
 
-static void on_spaces(struct meta_record_op *op, rt_err err) {
-    struct broker_adoption *self = listed(op, err);
+static void on_namespaces(struct meta_record_op *op, rt_err err) {
+    struct broker_adoption *self = listing_end(op, err);
     struct rt_bytes tenant = self->tenants[self->tenant - 1];
     struct rt_bytes *spaces =
         rt_arena_zero(&self->names, self->space_count + op->name_count + 1, sizeof(*spaces));
@@ -170,39 +172,39 @@ static void on_spaces(struct meta_record_op *op, rt_err err) {
 }
 
 static void tenant_next(struct broker_adoption *self) {
-    if (self->is_over || self->tenant == self->tenant_count) return space_next(self);
+    if (self->is_over || self->tenant == self->tenant_count) return namespace_next(self);
     struct rt_bytes tenant = self->tenants[self->tenant++];
-    list(self, &self->names,
-         rt_arena_print(&self->names, "/managed-ledgers/%.*s", (int)tenant.size,
-                        (const char *)tenant.data),
-         on_spaces);
+    children_list(self, &self->names,
+                  rt_arena_print(&self->names, "/managed-ledgers/%.*s", (int)tenant.size,
+                                 (const char *)tenant.data),
+                  on_namespaces);
 }
 
 static void on_tenants(struct meta_record_op *op, rt_err err) {
-    struct broker_adoption *self = listed(op, err);
+    struct broker_adoption *self = listing_end(op, err);
     self->tenants = op->names;
     self->tenant_count = op->name_count;
     tenant_next(self);
 }
 
-static void fire(struct rt_timer *timer) {
+static void round_fire(struct rt_timer *timer) {
     struct broker_adoption *self = rt_container_of(timer, struct broker_adoption, timer);
     self->is_busy = true;
     self->tenant = self->tenant_count = self->space = self->space_count = 0;
     self->spaces = NULL;
-    list(self, &self->names, "/managed-ledgers", on_tenants);
+    children_list(self, &self->names, "/managed-ledgers", on_tenants);
 }
 
 // OPENING AND CLOSING
 
 void broker_adoption_open(struct broker_adoption *self, struct broker_owners *owners) {
     self->owners = owners;
-    self->wait.done = on_bounds;
-    rt_timer_init(&self->timer, owners->loop, fire, "broker.adoption");
+    self->wait.done = on_bundle_ranges;
+    rt_timer_init(&self->timer, owners->loop, round_fire, "broker.adoption");
     rt_timer_after(&self->timer, FIRST_MS * RT_NS_PER_MS);
 }
 
-void broker_adoption_soon(struct broker_adoption *self) {
+void broker_adoption_schedule(struct broker_adoption *self) {
     if (!self->owners || self->is_over) return;
     self->is_urgent = self->is_busy;
     if (!self->is_busy) rt_timer_after(&self->timer, FIRST_MS * RT_NS_PER_MS);

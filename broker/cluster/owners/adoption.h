@@ -32,7 +32,7 @@ struct broker_adoption {
 
 void broker_adoption_open(struct broker_adoption *self, struct broker_owners *owners);
 // Schedules a search in a few seconds. Called when a broker has left.
-void broker_adoption_soon(struct broker_adoption *self);
+void broker_adoption_schedule(struct broker_adoption *self);
 // Call it before pending requests are ended.
 void broker_adoption_stop(struct broker_adoption *self);
 // After broker_adoption_stop: runs `closed` when no operation is under way.

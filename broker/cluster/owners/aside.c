@@ -28,6 +28,6 @@ void broker_owners_rejoin(struct broker_owners *owners) {
     owners_registration_print(owners, &record);
     broker_claim_make(&owners->peers.seat, rt_buf_bytes(&record));
     rt_buf_fini(&record);
-    broker_adoption_soon(&owners->adoption);  // all brokers may have been aside
+    broker_adoption_schedule(&owners->adoption);  // all brokers may have been aside
     if (owners->ways) owners->ways->rejoin(owners);
 }

@@ -34,7 +34,7 @@ static void owned_free(struct owned *owned) {
 void owned_end(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     owned_free(owned);
-    owners_part_closed(owners);
+    owners_child_closed(owners);
 }
 
 static void claim_closed(struct broker_claim *claim) {
@@ -64,7 +64,7 @@ void owned_released(struct owned *owned) {
 }
 
 // Removes the bundle from the table, then retries the waiting requests, which may add it again.
-void owned_over(struct owned *owned) {
+void owned_finish(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     struct rt_list waiting;
     bool was_claimed = owned->has_claim || owned->state == OWNED_LEAVING;
@@ -103,7 +103,7 @@ void owned_reply(struct owned *owned, enum broker_owner owner, const json_t *rec
 void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *record,
                   bool is_assigned) {
     owned_reply(owned, owner, record, is_assigned);
-    owned_over(owned);
+    owned_finish(owned);
 }
 
 // Replies to the waiting requests that another broker owns the bundle. An invalid record gives no
@@ -125,14 +125,14 @@ void owned_refuse(struct owned *owned, rt_err err) {
 
 void owned_fail(struct owned *owned, rt_err err) {
     owned_refuse(owned, err);
-    owned_over(owned);
+    owned_finish(owned);
 }
 
 void owned_refer(struct owned *owned) {
     while (!rt_list_is_empty(&owned->waiting))
         owners_ask_refer(
             rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link));
-    if (owned->state == OWNED_LOOKING) owned_over(owned);
+    if (owned->state == OWNED_LOOKING) owned_finish(owned);
 }
 
 void owned_fail_unplaced(struct owned *owned) {
@@ -148,7 +148,7 @@ bool owned_is_wanted(const struct owned *owned) {
     return false;
 }
 
-bool owned_is_given(const struct owned *owned) {
+bool owned_is_assigned_here(const struct owned *owned) {
     rt_list_each (node, &owned->waiting) {
         const struct broker_ask *ask = rt_container_of(node, struct broker_ask, link);
         if (ask->is_authoritative && !ask->only_looks) return true;
@@ -158,7 +158,7 @@ bool owned_is_given(const struct owned *owned) {
 
 // LEAVING: closes the topics, then deletes the record
 
-static void evicted(struct broker_eviction *eviction) {
+static void on_evicted(struct broker_eviction *eviction) {
     struct owned *owned = rt_container_of(eviction, struct owned, eviction);
     owned->is_evicting = false;
     if (owned->owners->ways) return owned->owners->ways->evicted(owned);
@@ -169,31 +169,31 @@ static void evicted(struct broker_eviction *eviction) {
 void owned_leave(struct owned *owned) {
     owned->state = OWNED_LEAVING;
     owned->is_evicting = true;
-    owned->eviction.done = evicted;
+    owned->eviction.done = on_evicted;
     owned->owners->options.evict(owned->owners, &owned->eviction);
 }
 
 static void record_deleted(struct owned *owned) {
-    if (!owned->eviction.moves || owned->owners->is_stopping) return owned_over(owned);
+    if (!owned->eviction.moves || owned->owners->is_stopping) return owned_finish(owned);
     rt_timer_after(&owned->moving, MOVE_TIMEOUT_MS * RT_NS_PER_MS);
     owned_released(owned);
 }
 
 static void moving_fire(struct rt_timer *timer) {
-    owned_over(rt_container_of(timer, struct owned, moving));
+    owned_finish(rt_container_of(timer, struct owned, moving));
 }
 
 void broker_owners_move_end(struct broker_owners *owners, struct rt_bytes space,
                             const struct broker_range *range) {
     struct owned *owned = owned_find(owners, space, range);
-    if (owned && rt_timer_is_armed(&owned->moving)) owned_over(owned);
+    if (owned && rt_timer_is_armed(&owned->moving)) owned_finish(owned);
 }
 
 // CLAIMING: creates the record
 
-static void divided_check(struct broker_owners *owners);
+static void splits_check(struct broker_owners *owners);
 
-void owned_held(struct owned *owned) {
+void owned_mark_held(struct owned *owned) {
     owned->state = OWNED_HELD;
     rt_log_info("broker", "has a bundle name=%s", owned->name);
     if (owned->is_unwanted) return owned_leave(owned);
@@ -204,7 +204,7 @@ void owned_held(struct owned *owned) {
         owners->options.gained(owned->owners, owned->eviction.space, &owned->eviction.range);
 }
 
-static void taken(struct owned *owned) {
+static void on_claim_lost(struct owned *owned) {
     if (owned->state == OWNED_HELD) {
         rt_log_warn("broker", "another broker has taken a bundle name=%s", owned->name);
         return owned_leave(owned);
@@ -216,12 +216,12 @@ static void on_claim(struct broker_claim *claim) {
     struct owned *owned = rt_container_of(claim, struct owned, claim);
     struct broker_owners *owners = owned->owners;
     if (claim->state == BROKER_CLAIM_HELD && owned->state == OWNED_CLAIMING)
-        owned_held(owned);
+        owned_mark_held(owned);
     else if (claim->state == BROKER_CLAIM_TAKEN && owned->state != OWNED_LEAVING)
-        taken(owned);
+        on_claim_lost(owned);
     else if (claim->state == BROKER_CLAIM_GONE)
         record_deleted(owned);
-    divided_check(owners);
+    splits_check(owners);
 }
 
 // Whether a record was left by a former process or session of this broker.
@@ -236,12 +236,12 @@ static bool is_ours(const struct broker_owners *owners, const struct meta_record
     return is_ours;
 }
 
-static bool is_former(const struct broker_claim *claim, const struct meta_record_op *read) {
+static bool is_own_old_record(const struct broker_claim *claim, const struct meta_record_op *read) {
     struct rt_arena arena = {0};
     const struct owned *owned = rt_container_of(claim, struct owned, claim);
-    bool is_former = is_ours(owned->owners, read, &arena);
+    bool is_own_old_record = is_ours(owned->owners, read, &arena);
     rt_arena_fini(&arena);
-    return is_former;
+    return is_own_old_record;
 }
 
 static void claim_begin(struct owned *owned) {
@@ -250,9 +250,9 @@ static void claim_begin(struct owned *owned) {
     owned->state = OWNED_CLAIMING;
     owned->has_claim = true;
     owned->claim.changed = on_claim;
-    owned->claim.is_former = is_former;
+    owned->claim.is_former = is_own_old_record;
     rt_buf_print(&path, "/namespace/%s", owned->name);
-    broker_registration_sign(&owners->registration, &record);
+    broker_registration_print_owner(&owners->registration, &record);
     broker_claim_open(&owned->claim, owners->loop, owners->options.access, rt_buf_bytes(&path));
     broker_claim_make(&owned->claim, rt_buf_bytes(&record));
     rt_buf_fini(&path);
@@ -263,14 +263,14 @@ static void claim_begin(struct owned *owned) {
 // broker that is dead.
 
 // Frees a bundle that was closed during an operation, and returns whether it did.
-static bool is_over(struct owned *owned) {
+static bool free_if_over(struct owned *owned) {
     if (!owned->is_over) return false;
     owned_end(owned);
     return true;
 }
 
-void owned_ask_life(struct owned *owned, int64_t session,
-                    void (*done)(struct broker_life_wait *wait, bool is_dead)) {
+void owned_check_liveness(struct owned *owned, int64_t session,
+                          void (*done)(struct broker_life_wait *wait, bool is_dead)) {
     owned->asks_life = true;
     owned->life.done = done;
     broker_liveness_ask(&owned->owners->peers.liveness, session, &owned->life);
@@ -278,17 +278,17 @@ void owned_ask_life(struct owned *owned, int64_t session,
 
 // Called with the liveness of the chosen broker, and chooses again: another broker if it is dead,
 // otherwise the same one.
-static void on_chosen_life(struct broker_life_wait *wait, bool is_dead) {
+static void on_chosen_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
-    if (is_over(owned)) return;
+    if (free_if_over(owned)) return;
     owned->is_confirmed = !is_dead;
     owned->is_free = true;
     owned_decide(owned);
 }
 
 static void redirect(struct owned *owned, const struct broker_peer *peer, bool is_assigned) {
-    if (!owned->is_confirmed) return owned_ask_life(owned, peer->session, on_chosen_life);
+    if (!owned->is_confirmed) return owned_check_liveness(owned, peer->session, on_chosen_liveness);
     owned_answer(owned, BROKER_OWNER_CHOSEN, peer->record, is_assigned);
 }
 
@@ -309,11 +309,11 @@ void owned_decide(struct owned *owned) {
     if (!owned_is_wanted(owned)) return owned_answer(owned, BROKER_OWNER_NOBODY, NULL, false);
     if (owned->owners->is_aside) return owned_refer(owned);
     const struct broker_peer *leader = broker_peers_leader(peers);
-    bool is_given = owned_is_given(owned);
+    bool is_given = owned_is_assigned_here(owned);
     if (owned->is_stale && deletes_stale(peers, is_given)) return stale_delete(owned);
     if (is_given) return claim_begin(owned);
     if (leader && !broker_peers_lead(peers)) return redirect(owned, leader, false);
-    owned->is_free = !owners_groups_know(owned->owners, owned->name);
+    owned->is_free = !owners_groups_ensure(owned->owners, owned->name);
     if (owned->is_free) return;
     const struct broker_peer *chosen = broker_peers_choose(peers, owned->name);
     if (!chosen) return owned_fail_unplaced(owned);
@@ -321,16 +321,16 @@ void owned_decide(struct owned *owned) {
     redirect(owned, chosen, true);
 }
 
-static void look(struct owned *owned);
+static void owner_read(struct owned *owned);
 
 // Reads the record again, because another broker may also have deleted it and taken the bundle
 // since.
 static void on_stale_deleted(struct meta_record_op *op, rt_err err) {
     struct owned *owned = rt_container_of(op, struct owned, op);
     owned->is_looking = false;
-    if (is_over(owned)) return;
+    if (free_if_over(owned)) return;
     if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return owned_fail(owned, err);
-    look(owned);
+    owner_read(owned);
 }
 
 static void stale_delete(struct owned *owned) {
@@ -347,38 +347,38 @@ static bool needs_sync(const struct owned *owned) {
     return false;
 }
 
-static void on_owner_life(struct broker_life_wait *wait, bool is_dead) {
+static void on_owner_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
-    if (is_over(owned)) return;
-    if (is_dead || needs_sync(owned)) return look(owned);
+    if (free_if_over(owned)) return;
+    if (is_dead || needs_sync(owned)) return owner_read(owned);
     answer_other(owned, owned->op.data, owned->op.made_zxid);
 }
 
-static void on_look(struct meta_record_op *op, rt_err err) {
+static void on_owner_read(struct meta_record_op *op, rt_err err) {
     struct owned *owned = rt_container_of(op, struct owned, op);
     struct broker_owners *owners = owned->owners;
     owned->is_looking = false;
-    if (is_over(owned)) return;
+    if (free_if_over(owned)) return;
     if (err && err != RT_ENOTFOUND) return owned_fail(owned, err);
     if (!err && is_ours(owners, op, &owned->arena))
         return owners->is_aside ? owned_refer(owned) : claim_begin(owned);
     owned->is_stale = !err && broker_liveness_is_dead(&owners->peers.liveness, op->session);
     owned->is_free = err || owned->is_stale;
     if (owned->is_free) return owned_decide(owned);
-    owned_ask_life(owned, op->session, on_owner_life);
+    owned_check_liveness(owned, op->session, on_owner_liveness);
 }
 
-static void look(struct owned *owned) {
+static void owner_read(struct owned *owned) {
     const char *path = rt_arena_print(&owned->arena, "/namespace/%s", owned->name);
     struct meta_records *records = owned->owners->options.access->records;
     struct meta_record_op *op = &owned->op;
     owned->is_looking = true;
     if (!needs_sync(owned))
-        return meta_record_read(records, op, rt_bytes_of(path), &owned->arena, NULL, on_look);
+        return meta_record_read(records, op, rt_bytes_of(path), &owned->arena, NULL, on_owner_read);
     rt_list_each (node, &owned->waiting)
         rt_container_of(node, struct broker_ask, link)->needs_sync = false;
-    meta_record_follow(records, op, rt_bytes_of(path), &owned->arena, NULL, on_look);
+    meta_record_follow(records, op, rt_bytes_of(path), &owned->arena, NULL, on_owner_read);
 }
 
 struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
@@ -421,7 +421,7 @@ void owned_ask(struct broker_owners *owners, struct rt_bytes space,
     if (!owned) return owners_ask_end(ask, RT_EINVAL);
     rt_list_push_back(&owned->waiting, &ask->link);
     if (owners->ways && owned->state != OWNED_HELD) return owners->ways->decide(owned);
-    if (is_new) look(owned);
+    if (is_new) owner_read(owned);
     if (owned->state == OWNED_HELD) return answer_self(owned);
     // Refers clients to another broker at once, because a topic without bookies may take long to
     // close.
@@ -435,7 +435,7 @@ void owned_ask(struct broker_owners *owners, struct rt_bytes space,
 // them, their topics stay open. If a new bundle is larger than the old one, they are closed:
 // another broker may get it.
 
-static bool is_part(const struct owned *whole, const struct broker_range *range) {
+static bool is_subrange(const struct owned *whole, const struct broker_range *range) {
     return range->low >= whole->eviction.range.low && range->high <= whole->eviction.range.high;
 }
 
@@ -443,14 +443,15 @@ static bool overlaps(const struct owned *whole, const struct broker_range *range
     return range->low < whole->eviction.range.high && range->high > whole->eviction.range.low;
 }
 
-static void divided_settle(struct owned *whole, const struct broker_bundle_ranges_space *space) {
+static void split_try_complete(struct owned *whole,
+                               const struct broker_bundle_ranges_space *space) {
     struct broker_range range = {0, 0};
     bool has_all = true;
     for (size_t i = 0; i < broker_bundles_count(space->bundles); i++) {
         if (!broker_bundle_at(space->bundles, i, &range) || !overlaps(whole, &range)) continue;
         const struct owned *part = owned_find(whole->owners, whole->eviction.space, &range);
         if (part && part->state < OWNED_HELD) return;
-        has_all &= part && part->state == OWNED_HELD && is_part(whole, &range);
+        has_all &= part && part->state == OWNED_HELD && is_subrange(whole, &range);
     }
     whole->is_divided = false;
     if (!has_all) return owned_leave(whole);
@@ -458,28 +459,29 @@ static void divided_settle(struct owned *whole, const struct broker_bundle_range
     broker_claim_drop(&whole->claim);
 }
 
-static void divided_check(struct broker_owners *owners) {
+static void splits_check(struct broker_owners *owners) {
     struct owned *owned, *next;
     HASH_ITER (hh, owners->items, owned, next) {
         const struct broker_bundle_ranges_space *space =
             owned->is_divided ? broker_bundle_ranges_known(&owners->bounds, owned->eviction.space)
                               : NULL;
-        if (space && space->bundles && owned->state == OWNED_HELD) divided_settle(owned, space);
+        if (space && space->bundles && owned->state == OWNED_HELD) split_try_complete(owned, space);
     }
 }
 
-static void divide(struct owned *whole, const struct broker_bundle_ranges_space *space) {
+static void subranges_claim(struct owned *whole, const struct broker_bundle_ranges_space *space) {
     struct broker_range range = {0, 0};
     whole->is_divided = true;
     for (size_t i = 0; i < broker_bundles_count(space->bundles); i++) {
-        if (!broker_bundle_at(space->bundles, i, &range) || !is_part(whole, &range)) continue;
+        if (!broker_bundle_at(space->bundles, i, &range) || !is_subrange(whole, &range)) continue;
         if (owned_find(whole->owners, whole->eviction.space, &range)) continue;
         struct owned *part = owned_new(whole->owners, whole->eviction.space, &range);
         if (part) claim_begin(part);
     }
 }
 
-void owned_rebound(struct broker_owners *owners, const struct broker_bundle_ranges_space *space) {
+void owned_ranges_changed(struct broker_owners *owners,
+                          const struct broker_bundle_ranges_space *space) {
     struct owned *owned, *next;
     HASH_ITER (hh, owners->items, owned, next) {
         if (!rt_bytes_equal(owned->eviction.space, rt_bytes_of(space->name))) continue;
@@ -491,9 +493,9 @@ void owned_rebound(struct broker_owners *owners, const struct broker_bundle_rang
         }
         if (owned->state != OWNED_HELD) continue;
         if (space->bundles)
-            divide(owned, space);
+            subranges_claim(owned, space);
         else
             owned_leave(owned);
     }
-    divided_check(owners);
+    splits_check(owners);
 }

@@ -10,7 +10,7 @@ static void local_read(struct broker_bundle_ranges_space *space);
 
 // FREEING
 
-static void space_free(struct broker_bundle_ranges_space *space) {
+static void namespace_free(struct broker_bundle_ranges_space *space) {
     struct broker_bundle_ranges *bounds = space->bounds;
     meta_records_unwatch(bounds->access->records, &space->watch);
     HASH_DEL(bounds->items, space);
@@ -24,13 +24,13 @@ static void space_free(struct broker_bundle_ranges_space *space) {
 static void maybe_closed(struct broker_bundle_ranges *bounds) {
     struct broker_bundle_ranges_space *space, *next;
     if (!bounds->closed || bounds->busy) return;
-    HASH_ITER (hh, bounds->items, space, next) space_free(space);
+    HASH_ITER (hh, bounds->items, space, next) namespace_free(space);
     rt_defer(bounds->loop, bounds->closed);
 }
 
 // ANSWERING
 
-static void tell(struct broker_bundle_ranges_space *space, rt_err err) {
+static void waiters_notify(struct broker_bundle_ranges_space *space, rt_err err) {
     struct rt_list waiting;
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &space->waiting);
@@ -45,17 +45,18 @@ static bool is_current(const struct broker_bundle_ranges_space *space) {
     return space->is_known && !space->is_expired;
 }
 
-static void tell_run(struct rt_task *task) {
+static void on_notify_task(struct rt_task *task) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(task, struct broker_bundle_ranges_space, tell);
     struct broker_bundle_ranges *bounds = space->bounds;
     space->is_telling = false;
     bounds->busy--;
-    if (bounds->closed || is_current(space)) tell(space, bounds->closed ? RT_ECANCELED : RT_OK);
+    if (bounds->closed || is_current(space))
+        waiters_notify(space, bounds->closed ? RT_ECANCELED : RT_OK);
     maybe_closed(bounds);
 }
 
-static void settle(struct broker_bundle_ranges_space *space, rt_err err) {
+static void read_complete(struct broker_bundle_ranges_space *space, rt_err err) {
     struct broker_bundle_ranges *bounds = space->bounds;
     space->is_busy = false;
     bounds->busy--;
@@ -71,10 +72,10 @@ static void settle(struct broker_bundle_ranges_space *space, rt_err err) {
     bool is_news = (!err || err == RT_ENOTFOUND) && (space->is_told || bounds->tells_first);
     space->is_told |= !err;
     if (is_news && !bounds->closed) bounds->changed(bounds, space);
-    tell(space, err);
+    waiters_notify(space, err);
     // A missing record has no watch, so the next request has to read it again.
     bool is_over = err == RT_ENOTFOUND && rt_list_is_empty(&space->waiting) && !space->is_busy;
-    if (is_over && !space->is_telling && !bounds->closed) space_free(space);
+    if (is_over && !space->is_telling && !bounds->closed) namespace_free(space);
     maybe_closed(bounds);
 }
 
@@ -94,15 +95,15 @@ static void bundles_set(struct broker_bundle_ranges_space *space, const json_t *
     space->bundles = bundles;
 }
 
-static void on_local_made(struct meta_record_op *op, rt_err err) {
+static void on_local_created(struct meta_record_op *op, rt_err err) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(op, struct broker_bundle_ranges_space, op);
-    if (err && err != RT_EEXIST) return settle(space, err);
+    if (err && err != RT_EEXIST) return read_complete(space, err);
     space->has_made = !err;
     local_read(space);
 }
 
-static void local_make(struct broker_bundle_ranges_space *space) {
+static void local_record_create(struct broker_bundle_ranges_space *space) {
     struct rt_buf record = {0};
     bundles_set(space, space->standard);
     json_t *value = json_pack("{s:O, s:n, s:n, s:b}", "bundles", space->bundles,
@@ -111,18 +112,18 @@ static void local_make(struct broker_bundle_ranges_space *space) {
     json_decref(value);
     meta_record_create(space->bounds->access->records, &space->op,
                        path_of(space, "/admin/local-policies"), rt_buf_bytes(&record),
-                       on_local_made);
+                       on_local_created);
     rt_buf_fini(&record);
 }
 
-static void on_local(struct meta_record_op *op, rt_err err) {
+static void on_local_read(struct meta_record_op *op, rt_err err) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(op, struct broker_bundle_ranges_space, op);
     json_t *record = NULL;
     if (space->has_made && !err) space->made_zxid = op->made_zxid;
     space->has_made = false;
-    if (err == RT_ENOTFOUND && !space->bounds->closed) return local_make(space);
-    if (err) return settle(space, err);
+    if (err == RT_ENOTFOUND && !space->bounds->closed) return local_record_create(space);
+    if (err) return read_complete(space, err);
     RT_IGNORE(rt_json_parse(op->data, &record, NULL));  // an invalid record counts as empty
     const json_t *own = json_object_get(record, "bundles");
     const char *group = json_string_value(json_object_get(record, "namespaceAntiAffinityGroup"));
@@ -130,13 +131,13 @@ static void on_local(struct meta_record_op *op, rt_err err) {
     rt_free(space->group);
     space->group = group && *group ? rt_strdup(group) : NULL;
     json_decref(record);
-    settle(space, RT_OK);
+    read_complete(space, RT_OK);
 }
 
 static void local_read(struct broker_bundle_ranges_space *space) {
     meta_record_read(space->bounds->access->records, &space->op,
                      path_of(space, "/admin/local-policies"), &space->arena, &space->watch,
-                     on_local);
+                     on_local_read);
 }
 
 static void on_local_withdrawn(struct meta_record_op *op, rt_err err) {
@@ -144,7 +145,7 @@ static void on_local_withdrawn(struct meta_record_op *op, rt_err err) {
         rt_container_of(op, struct broker_bundle_ranges_space, op);
     (void)err;  // the sweep for orphans deletes a record that stays
     space->reads_again = true;
-    settle(space, RT_OK);
+    read_complete(space, RT_OK);
 }
 
 // Only this broker's own, unchanged record is deleted: the namespace may exist again by now.
@@ -165,7 +166,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     if (is_missing) return local_read(space);
     if (err == RT_ENOTFOUND && space->made_zxid && !space->bounds->closed)
         return local_withdraw(space);
-    if (err) return settle(space, err);
+    if (err) return read_complete(space, err);
     RT_IGNORE(rt_json_parse(op->data, &record, NULL));
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     json_decref(space->standard);
@@ -174,7 +175,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     if (!is_deleted) return local_read(space);
     json_decref(space->bundles);
     space->bundles = NULL;
-    settle(space, RT_OK);
+    read_complete(space, RT_OK);
 }
 
 static void policies_read(struct broker_bundle_ranges_space *space) {
@@ -191,7 +192,7 @@ static void read_again(struct broker_bundle_ranges_space *space) {
     if (!space->is_busy) policies_read(space);
 }
 
-static void on_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct broker_bundle_ranges_space *space =
         rt_container_of(watch, struct broker_bundle_ranges_space, watch);
     (void)event;  // this also happens when the session has ended; the bundles are then unknown
@@ -206,8 +207,8 @@ void broker_bundle_ranges_open(struct broker_bundle_ranges *bounds, struct rt_lo
     bounds->access = access;
 }
 
-static struct broker_bundle_ranges_space *space_of(struct broker_bundle_ranges *bounds,
-                                                   struct rt_bytes name) {
+static struct broker_bundle_ranges_space *namespace_ensure(struct broker_bundle_ranges *bounds,
+                                                           struct rt_bytes name) {
     struct broker_bundle_ranges_space *space = NULL;
     HASH_FIND(hh, bounds->items, name.data, name.size, space);
     if (space) return space;
@@ -215,16 +216,16 @@ static struct broker_bundle_ranges_space *space_of(struct broker_bundle_ranges *
     memcpy(space->text, name.data, name.size);
     space->name = space->text;
     space->bounds = bounds;
-    space->watch.fired = on_fired;
+    space->watch.fired = on_watch_event;
     rt_list_init(&space->waiting);
-    rt_task_init(&space->tell, tell_run, "broker.bounds");
+    rt_task_init(&space->tell, on_notify_task, "broker.bounds");
     HASH_ADD_KEYPTR(hh, bounds->items, space->name, name.size, space);
     return space;
 }
 
 void broker_bundle_ranges_get(struct broker_bundle_ranges *bounds, struct rt_bytes name,
                               struct broker_bundle_ranges_wait *wait) {
-    struct broker_bundle_ranges_space *space = space_of(bounds, name);
+    struct broker_bundle_ranges_space *space = namespace_ensure(bounds, name);
     rt_list_push_back(&space->waiting, &wait->link);
     if (space->is_telling || (space->is_busy && !is_current(space))) return;
     if (!is_current(space)) return policies_read(space);
@@ -241,7 +242,7 @@ const struct broker_bundle_ranges_space *broker_bundle_ranges_known(
 }
 
 void broker_bundle_ranges_follow(struct broker_bundle_ranges *bounds, struct rt_bytes name) {
-    struct broker_bundle_ranges_space *space = space_of(bounds, name);
+    struct broker_bundle_ranges_space *space = namespace_ensure(bounds, name);
     if (!space->is_known && !space->is_busy && !bounds->closed) policies_read(space);
 }
 

@@ -18,7 +18,7 @@ struct group_read {
 static void group_set(struct broker_load_space *space, const char *group) {
     const char *old = space->group ? space->group : "";
     if (!space->is_group_read || strcmp(old, group ? group : "") != 0)
-        broker_load_space_group(space, group);
+        broker_load_space_set_group(space, group);
 }
 
 // A namespace that cannot be read counts as one without a group. It may have been deleted.
@@ -60,7 +60,7 @@ bool broker_owners_know_groups(struct broker_owners *owners) {
     return is_complete;
 }
 
-bool owners_groups_know(struct broker_owners *owners, const char *bundle) {
+bool owners_groups_ensure(struct broker_owners *owners, const char *bundle) {
     struct broker_load_space *space = broker_load_bundle_get(&owners->peers.cluster, bundle)->space;
     const struct broker_bundle_ranges_space *known =
         broker_bundle_ranges_known(&owners->bounds, rt_bytes_of(space->name));

@@ -73,8 +73,8 @@ static void wait_done(struct rt_task *task) {
     wait->done(wait, wait->is_dead);
 }
 
-static void answer(const struct broker_liveness *liveness, struct broker_life_wait *wait,
-                   bool is_dead) {
+static void wait_answer(const struct broker_liveness *liveness, struct broker_life_wait *wait,
+                        bool is_dead) {
     wait->is_dead = is_dead;
     rt_task_init(&wait->task, wait_done, "broker.life");
     rt_defer(liveness->loop, &wait->task);
@@ -88,15 +88,16 @@ static void maybe_closed(struct broker_liveness *liveness) {
 }
 
 // Ends a test. Without a clear result the broker counts as alive for `trusted_ms`.
-static void settle(struct broker_life *life, uint64_t trusted_ms) {
+static void probe_complete(struct broker_life *life, uint64_t trusted_ms) {
     struct broker_liveness *liveness = life->liveness;
     life->is_busy = false;
     life->refusals = 0;
     life->trusted_until_ns = after_ms(life, trusted_ms);
     while (!rt_list_is_empty(&life->waiting))
-        answer(liveness,
-               rt_container_of(rt_list_pop_front(&life->waiting), struct broker_life_wait, link),
-               life->is_dead);
+        wait_answer(
+            liveness,
+            rt_container_of(rt_list_pop_front(&life->waiting), struct broker_life_wait, link),
+            life->is_dead);
     liveness->busy--;
     if (life->is_dead && !liveness->closed) liveness->died(liveness);
     maybe_closed(liveness);
@@ -106,7 +107,7 @@ static void settle(struct broker_life *life, uint64_t trusted_ms) {
 
 static void registration_read(struct broker_life *life);
 
-static uint64_t return_ns(const struct broker_life *life) {
+static uint64_t grace_period_ns(const struct broker_life *life) {
     return (has_no_session(life->session) ? SLOW_MS : RETURN_MS) * RT_NS_PER_MS;
 }
 
@@ -115,19 +116,20 @@ static uint64_t return_ns(const struct broker_life *life) {
 static void on_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_life *life = rt_container_of(op, struct broker_life, op);
     if (err == RT_EAGAIN && !life->liveness->closed) return registration_read(life);
-    if ((err && err != RT_ENOTFOUND) || life->liveness->closed) return settle(life, DOUBT_MS);
+    if ((err && err != RT_ENOTFOUND) || life->liveness->closed)
+        return probe_complete(life, DOUBT_MS);
     life->was_deleted = true;
     life->missing_ns = after_ms(life, 0);
-    rt_timer_after(&life->timer, return_ns(life));
+    rt_timer_after(&life->timer, grace_period_ns(life));
 }
 
 // Returns how much longer the registration has to stay missing. It must be missing without a break,
 // because other brokers may run the same test and delete it again after it has returned.
-static uint64_t return_ns_left(struct broker_life *life) {
+static uint64_t grace_ns_left(struct broker_life *life) {
     uint64_t now_ns = after_ms(life, 0);
     if (!life->missing_ns) life->missing_ns = now_ns;
     uint64_t missing_ns = now_ns - life->missing_ns;
-    return missing_ns < return_ns(life) ? return_ns(life) - missing_ns : 0;
+    return missing_ns < grace_period_ns(life) ? grace_period_ns(life) - missing_ns : 0;
 }
 
 // Returns whether the registration that was read belongs to the tested broker. Without a session,
@@ -140,11 +142,12 @@ static bool is_registered(const struct broker_life *life, const struct meta_reco
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_life *life = rt_container_of(op, struct broker_life, op);
     bool is_there = !err && is_registered(life, op);
-    if ((err && err != RT_ENOTFOUND) || life->liveness->closed) return settle(life, DOUBT_MS);
+    if ((err && err != RT_ENOTFOUND) || life->liveness->closed)
+        return probe_complete(life, DOUBT_MS);
     if (is_there && !life->was_deleted)
         return meta_record_delete(life->liveness->access->records, op, rt_bytes_of(life->path),
                                   op->version, on_deleted);
-    uint64_t left_ns = is_there ? 0 : return_ns_left(life);
+    uint64_t left_ns = is_there ? 0 : grace_ns_left(life);
     if (left_ns) return rt_timer_after(&life->timer, left_ns);
     life->is_dead = !is_there;
     life->was_reached = false;  // refusals of a broker that runs say nothing from now on
@@ -153,7 +156,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         rt_log_warn("broker", "a broker runs, but refuses connections address=%s", life->address);
     else
         rt_log_warn("broker", "a broker has died address=%s", life->address);
-    settle(life, DOUBT_MS);
+    probe_complete(life, DOUBT_MS);
 }
 
 static void registration_read(struct broker_life *life) {
@@ -179,9 +182,9 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
 
 static void on_closed(struct rt_conn *conn, rt_err why) {
     struct broker_life *life = rt_container_of(conn, struct broker_life, conn);
-    if (life->liveness->closed || life->is_open) return settle(life, FRESH_MS);
+    if (life->liveness->closed || life->is_open) return probe_complete(life, FRESH_MS);
     bool may_be_dead = life->was_reached || (has_no_session(life->session) && !life->is_deceptive);
-    if (why != RT_EREFUSED || !may_be_dead) return settle(life, DOUBT_MS);
+    if (why != RT_EREFUSED || !may_be_dead) return probe_complete(life, DOUBT_MS);
     life->was_deleted = false;
     if (++life->refusals == REFUSALS) return registration_read(life);
     rt_timer_after(&life->timer, PROBE_INTERVAL_MS * RT_NS_PER_MS);
@@ -196,7 +199,7 @@ static void dial(struct broker_life *life) {
     rt_conn_dial(&life->conn, life->liveness->loop, life->address, &events, &options);
 }
 
-static void fire(struct rt_timer *timer) {
+static void probe_fire(struct rt_timer *timer) {
     struct broker_life *life = rt_container_of(timer, struct broker_life, timer);
     if (life->refusals == REFUSALS)
         registration_read(life);
@@ -204,7 +207,7 @@ static void fire(struct rt_timer *timer) {
         dial(life);
 }
 
-static void test(struct broker_life *life) {
+static void probe_start(struct broker_life *life) {
     life->is_busy = true;
     life->liveness->busy++;
     dial(life);
@@ -223,15 +226,15 @@ static const char *id_of(const struct broker_life *life) {
 }
 
 // A process that was paused or slow may register again after it was taken for dead.
-static void returned(struct broker_life *life) {
+static void mark_alive(struct broker_life *life) {
     life->missing_ns = 0;
     if (!life->is_dead) return;
     life->is_dead = false;
     rt_log_warn("broker", "a broker that seemed dead runs address=%s", life->address);
 }
 
-void broker_liveness_meet(struct broker_liveness *liveness, int64_t session, const char *id,
-                          const char *url) {
+void broker_liveness_track(struct broker_liveness *liveness, int64_t session, const char *id,
+                           const char *url) {
     struct broker_life *life, *next;
     const char *place = strstr(url, "://");
     bool is_deceptive = false;  // also after it has registered again
@@ -242,7 +245,7 @@ void broker_liveness_meet(struct broker_liveness *liveness, int64_t session, con
             life_free(life);
     }
     life = life_find(liveness, session);
-    if (life) returned(life);
+    if (life) mark_alive(life);
     if (!session || !place || liveness->closed || life) return;
     life = RT_NEW(struct broker_life);
     life->liveness = liveness;
@@ -252,12 +255,12 @@ void broker_liveness_meet(struct broker_liveness *liveness, int64_t session, con
     life->asked_ns = after_ms(life, 0);
     life->is_deceptive = is_deceptive;
     rt_list_init(&life->waiting);
-    rt_timer_init(&life->timer, liveness->loop, fire, "broker.liveness");
+    rt_timer_init(&life->timer, liveness->loop, probe_fire, "broker.liveness");
     HASH_ADD(hh, liveness->items, session, sizeof(life->session), life);
-    test(life);
+    probe_start(life);
 }
 
-void broker_liveness_miss(struct broker_liveness *liveness, int64_t session) {
+void broker_liveness_mark_missing(struct broker_liveness *liveness, int64_t session) {
     struct broker_life *life = life_find(liveness, session);
     if (life) life->missing_ns = after_ms(life, 0);
 }
@@ -266,18 +269,18 @@ void broker_liveness_ask(struct broker_liveness *liveness, int64_t session,
                          struct broker_life_wait *wait) {
     struct broker_life *life = life_find(liveness, session);
     rt_list_init(&wait->link);
-    if (!life || liveness->closed) return answer(liveness, wait, false);
+    if (!life || liveness->closed) return wait_answer(liveness, wait, false);
     life->asked_ns = after_ms(life, 0);
     bool is_known = life->is_dead || (!life->is_busy && life->asked_ns < life->trusted_until_ns);
-    if (is_known) return answer(liveness, wait, life->is_dead);
+    if (is_known) return wait_answer(liveness, wait, life->is_dead);
     rt_list_push_back(&life->waiting, &wait->link);
-    if (!life->is_busy) test(life);
+    if (!life->is_busy) probe_start(life);
 }
 
 void broker_liveness_check(struct broker_liveness *liveness, int64_t session) {
     struct broker_life *life = has_no_session(session) ? life_find(liveness, session) : NULL;
     if (!life || liveness->closed || life->is_busy || life->is_dead) return;
-    if (after_ms(life, 0) > life->trusted_until_ns + CHECK_MS * RT_NS_PER_MS) test(life);
+    if (after_ms(life, 0) > life->trusted_until_ns + CHECK_MS * RT_NS_PER_MS) probe_start(life);
 }
 
 bool broker_liveness_is_dead(const struct broker_liveness *liveness, int64_t session) {
@@ -293,7 +296,7 @@ void broker_liveness_close(struct broker_liveness *liveness, struct rt_task *clo
         if (!life->is_busy) continue;
         if (rt_timer_is_armed(&life->timer)) {
             rt_timer_cancel(&life->timer);
-            settle(life, 0);
+            probe_complete(life, 0);
         } else if (life->refusals == REFUSALS) {
             meta_record_cancel(&life->op);
         } else {

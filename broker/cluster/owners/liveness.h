@@ -48,10 +48,10 @@ int64_t broker_liveness_session(const struct meta_record_op *read);
 void broker_liveness_open(struct broker_liveness *liveness, struct rt_loop *loop,
                           struct ledger_access *access);
 // Called when a broker has registered, with the session of its registration and its service URL.
-void broker_liveness_meet(struct broker_liveness *liveness, int64_t session, const char *id,
-                          const char *url);
+void broker_liveness_track(struct broker_liveness *liveness, int64_t session, const char *id,
+                           const char *url);
 // Called when the registration of a broker has disappeared.
-void broker_liveness_miss(struct broker_liveness *liveness, int64_t session);
+void broker_liveness_mark_missing(struct broker_liveness *liveness, int64_t session);
 // Calls `done` later, with false unless the broker is certainly dead. A broker that accepted a
 // connection within the last quarter of a second is not asked again.
 void broker_liveness_ask(struct broker_liveness *liveness, int64_t session,

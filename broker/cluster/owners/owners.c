@@ -76,8 +76,8 @@ void owners_ask_refer(struct broker_ask *ask) {
     owners_ask_locate(ask, peer->record);
 }
 
-static void on_bounds(struct broker_bundle_ranges_wait *wait,
-                      const struct broker_bundle_ranges_space *space, rt_err err) {
+static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
+                             const struct broker_bundle_ranges_space *space, rt_err err) {
     struct broker_ask *ask = rt_container_of(wait, struct broker_ask, wait);
     struct broker_range range = {0, 0};
     if (!err && !space->bundles) err = RT_ENOTFOUND;
@@ -106,7 +106,7 @@ void owners_ask_again(struct broker_ask *ask) {
     if (owners->ways && ask->is_of_leader) return owners->ways->ask_leader(ask);
     const struct broker_bundle_ranges_space *space =
         broker_bundle_ranges_known(&owners->bounds, ask->space);
-    if (space) return on_bounds(&ask->wait, space, RT_OK);
+    if (space) return on_bundle_ranges(&ask->wait, space, RT_OK);
     broker_bundle_ranges_get(&owners->bounds, ask->space, &ask->wait);
 }
 
@@ -116,7 +116,7 @@ static void ask_begin(struct rt_task *task) {
     owners_ask_again(ask);
 }
 
-void broker_ask_topic(struct broker_ask *ask, const struct broker_name *name) {
+void broker_ask_set_topic(struct broker_ask *ask, const struct broker_name *name) {
     ask->space = broker_name_namespace(name);
     ask->hash = broker_bundle_hash(name->full);
     ask->is_of_leader = broker_name_is_of_leader(name);
@@ -130,7 +130,7 @@ void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struc
     ask->owners = owners;
     ask->loop = loop;
     ask->epoch = 0;
-    ask->wait.done = on_bounds;
+    ask->wait.done = on_bundle_ranges;
     rt_list_init(&ask->link);
     rt_list_init(&ask->open);
     rt_list_init(&ask->wait.link);
@@ -199,14 +199,14 @@ static void report_print(struct broker_owners *owners, struct rt_buf *report) {
         stats[i] = owned->stats;
         broker_load_totals_add(&owners->reported, &owned->stats);
     }
-    broker_registration_report(&owners->registration, &load, report);
+    broker_registration_print_report(&owners->registration, &load, report);
     rt_arena_fini(&arena);
 }
 
 void owners_registration_print(struct broker_owners *owners, struct rt_buf *record) {
     if (!owners->ways) return report_print(owners, record);
-    broker_registration_look(&owners->registration, owners->options.version, owners->began_ms,
-                             record);
+    broker_registration_print_lookup(&owners->registration, owners->options.version,
+                                     owners->began_ms, record);
 }
 
 static void report_fire(struct rt_timer *timer) {
@@ -311,9 +311,9 @@ static void hand_over_fire(struct rt_timer *timer) {
 
 // STARTING AND CLOSING
 
-static void on_rebound(struct broker_bundle_ranges *bounds,
-                       const struct broker_bundle_ranges_space *space) {
-    owned_rebound(rt_container_of(bounds, struct broker_owners, bounds), space);
+static void on_ranges_changed(struct broker_bundle_ranges *bounds,
+                              const struct broker_bundle_ranges_space *space) {
+    owned_ranges_changed(rt_container_of(bounds, struct broker_owners, bounds), space);
 }
 
 // Apache's versions begin at 2. A broker that names no version is taken for one of Apache's.
@@ -323,7 +323,7 @@ static bool is_apache(const char *version) {
 
 // Checks whether brokers of other releases are registered. The two load managers use different keys
 // for a broker's version.
-static void releases_compare(struct broker_owners *owners) {
+static void versions_compare(struct broker_owners *owners) {
     const char *key = owners->peers.is_extensible ? "brokerVersion" : "brokerVersionString";
     bool is_mixed = false, has_apache = false;
     if (!owners->options.mixed || owners->is_stopping) return;
@@ -344,11 +344,11 @@ static void on_peers(struct broker_peers *peers) {
     struct broker_owners *owners = rt_container_of(peers, struct broker_owners, peers);
     struct owned *owned, *next;
     size_t brokers = HASH_COUNT(peers->cluster.members);
-    if (brokers < owners->brokers) broker_adoption_soon(&owners->adoption);
+    if (brokers < owners->brokers) broker_adoption_schedule(&owners->adoption);
     if (brokers != owners->brokers && brokers > 1)
         owners->eager_until_ns = rt_loop_now(owners->loop) + EAGER_MS * RT_NS_PER_MS;
     owners->brokers = brokers;
-    releases_compare(owners);
+    versions_compare(owners);
     hand_over_later(owners);
     HASH_ITER (hh, owners->items, owned, next) owned_decide(owned);
     if (owners->ways) owners->ways->peers_changed(owners);
@@ -368,7 +368,7 @@ struct broker_owners *broker_owners_new(struct rt_loop *loop,
     owners->options = *options;
     owners->began_ms = rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS;
     owners->bounds.standard = options->bundles_default;
-    owners->bounds.changed = on_rebound;
+    owners->bounds.changed = on_ranges_changed;
     owners->peers.changed = on_peers;
     owners->peers.conflicts = on_conflict;
     owners->peers.began_ms = (int64_t)owners->began_ms;
@@ -426,20 +426,20 @@ void broker_owners_stop(struct broker_owners *owners) {
     }
 }
 
-void owners_part_closed(struct broker_owners *owners) {
+void owners_child_closed(struct broker_owners *owners) {
     if (--owners->closing == 0 && owners->closed) rt_defer(owners->loop, owners->closed);
 }
 
 static void bounds_closed(struct rt_task *task) {
-    owners_part_closed(rt_container_of(task, struct broker_owners, part_closed[0]));
+    owners_child_closed(rt_container_of(task, struct broker_owners, part_closed[0]));
 }
 
 static void peers_closed(struct rt_task *task) {
-    owners_part_closed(rt_container_of(task, struct broker_owners, part_closed[1]));
+    owners_child_closed(rt_container_of(task, struct broker_owners, part_closed[1]));
 }
 
 static void adoption_closed(struct rt_task *task) {
-    owners_part_closed(rt_container_of(task, struct broker_owners, part_closed[2]));
+    owners_child_closed(rt_container_of(task, struct broker_owners, part_closed[2]));
 }
 
 void broker_owners_close(struct broker_owners *owners, struct rt_task *closed) {
@@ -461,7 +461,7 @@ void broker_owners_close(struct broker_owners *owners, struct rt_task *closed) {
         broker_peers_close(&owners->peers, &owners->part_closed[1]);
     }
     HASH_ITER (hh, owners->items, owned, next) owned_close(owned);
-    owners_part_closed(owners);
+    owners_child_closed(owners);
 }
 
 void broker_owners_free(struct broker_owners *owners) {

@@ -107,7 +107,7 @@ void broker_owners_measured(struct broker_owners *owners, const struct broker_lo
 
 // With an ownership table: another broker, or this one, has reported its load (LocalBrokerData
 // without `bundles`).
-void broker_owners_loaded(struct broker_owners *owners, const char *id, json_t *report);
+void broker_owners_apply_report(struct broker_owners *owners, const char *id, json_t *report);
 
 // Returns what was measured last, BROKER_LOAD_RESOURCES items. Only on the owners' loop.
 const struct broker_load_usage *broker_owners_usage(const struct broker_owners *owners);
@@ -159,7 +159,7 @@ struct broker_ask {
 };
 
 // Sets `space` and `hash`.
-void broker_ask_topic(struct broker_ask *ask, const struct broker_name *name);
+void broker_ask_set_topic(struct broker_ask *ask, const struct broker_name *name);
 // Topics of health checks. Each broker serves its own one, whichever broker owns their bundle.
 #define BROKER_HEALTH_TOPIC "persistent://pulsar/system/__healthcheck-"
 bool broker_owner_matters(const struct broker_name *name);
@@ -176,7 +176,8 @@ int64_t broker_owners_own_epoch(const struct broker_owners *owners, const struct
 struct broker_release {
     void (*done)(struct broker_release *release);
     bool moves;      // as in broker_eviction
-    const char *to;  // only if broker_owners_transfer: id of the broker that takes it; NULL: any
+    const char
+        *to;  // only if broker_owners_can_transfer: id of the broker that takes it; NULL: any
     unsigned left;   // private
     struct rt_task task;
 };
@@ -189,7 +190,7 @@ void broker_owners_move_end(struct broker_owners *owners, struct rt_bytes space,
 
 // Whether a release can name the broker that takes the bundles. Otherwise that broker has to be
 // asked to take them.
-bool broker_owners_transfer(const struct broker_owners *owners);
+bool broker_owners_can_transfer(const struct broker_owners *owners);
 
 // SPLITTING a bundle of this broker, with an ownership table and on the owners' loop. Returns false
 // if the broker does not have the bundle; its namespace can then get new boundaries directly.

@@ -95,7 +95,7 @@ void owners_ask_refer(struct broker_ask *ask);  // to another broker, since this
 void owners_asks_cancel(struct broker_owners *owners);  // all open questions
 void owners_registration_print(struct broker_owners *owners, struct rt_buf *record);
 void owners_report_later(struct broker_owners *owners);
-void owners_part_closed(struct broker_owners *owners);
+void owners_child_closed(struct broker_owners *owners);
 void owners_released(struct broker_owners *owners, struct broker_release *release);
 
 static inline bool owners_take_bundles(const struct broker_owners *owners) {
@@ -110,7 +110,7 @@ bool owned_has_better_place(const struct owned *owned);
 // groups.c
 // Whether the anti-affinity groups are known that matter for this bundle. If not, they are read,
 // and owned_decide is called for all bundles afterwards.
-bool owners_groups_know(struct broker_owners *owners, const char *bundle);
+bool owners_groups_ensure(struct broker_owners *owners, const char *bundle);
 
 // bundle.c: these functions reply to the waiting requests, and retry none. owned_answer and
 // owned_fail... also remove the bundle. `record` is that of the other broker, or NULL.
@@ -123,9 +123,9 @@ void owned_fail(struct owned *owned, rt_err err);
 void owned_refer(struct owned *owned);  // the questions; removes a bundle that is only looked up
 void owned_fail_unplaced(struct owned *owned);    // isolation policies leave no broker for it
 bool owned_is_wanted(const struct owned *owned);  // a question does more than look
-bool owned_is_given(const struct owned *owned);   // this broker was told to take it
-void owned_over(struct owned *owned);  // removes the bundle and repeats waiting questions
-void owned_held(struct owned *owned);  // this broker has it now
+bool owned_is_assigned_here(const struct owned *owned);  // this broker was told to take it
+void owned_finish(struct owned *owned);     // removes the bundle and repeats waiting questions
+void owned_mark_held(struct owned *owned);  // this broker has it now
 struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
                         const struct broker_range *range);  // NULL: the name is too long
 struct owned *owned_find(const struct broker_owners *owners, struct rt_bytes space,
@@ -135,11 +135,12 @@ void owned_ask(struct broker_owners *owners, struct rt_bytes space,
 void owned_decide(struct owned *owned);  // does nothing while it cannot be decided
 void owned_leave(struct owned *owned);
 void owned_released(struct owned *owned);  // completes the releases that wait
-void owned_rebound(struct broker_owners *owners, const struct broker_bundle_ranges_space *space);
-void owned_close(struct owned *owned);  // ends with owners_part_closed
+void owned_ranges_changed(struct broker_owners *owners,
+                          const struct broker_bundle_ranges_space *space);
+void owned_close(struct owned *owned);  // ends with owners_child_closed
 // Asks whether the broker of this session is dead. `done` has to call owned_end if is_over is set.
-void owned_ask_life(struct owned *owned, int64_t session,
-                    void (*done)(struct broker_life_wait *wait, bool is_dead));
+void owned_check_liveness(struct owned *owned, int64_t session,
+                          void (*done)(struct broker_life_wait *wait, bool is_dead));
 void owned_end(struct owned *owned);  // frees a bundle that was closed while it was busy
 
 // The steps that differ if the owners are in an ownership table. units.c implements them.
@@ -163,7 +164,7 @@ void unit_decide(struct owned *owned);
 void unit_evicted(struct owned *owned);
 void unit_release(struct owned *owned, const char *to);
 void unit_timeout(struct rt_timer *timer);
-void unit_rebound(struct owned *owned, bool has_bundles);
+void unit_ranges_changed(struct owned *owned, bool has_bundles);
 void unit_leave(struct owned *owned);  // this broker stops
 void unit_rejoin(struct broker_owners *owners);
 void unit_changed(struct broker_owners *owners, const char *name, const struct broker_unit *unit);

@@ -67,8 +67,8 @@ static void peer_take(struct broker_peer *peer, struct rt_bytes record, int64_t 
         broker_load_cluster_report(&peers->cluster, peer->id, peer->record,
                                    rt_loop_now(peers->loop));
     if (!is_self(peers, peer))
-        broker_liveness_meet(&peers->liveness, peer->session, peer->id,
-                             urls.service[0] ? urls.service : urls.service_tls);
+        broker_liveness_track(&peers->liveness, peer->session, peer->id,
+                              urls.service[0] ? urls.service : urls.service_tls);
 }
 
 static void peer_read(struct broker_peer *peer);
@@ -149,7 +149,7 @@ static void on_list(struct meta_record_op *op, rt_err err) {
         if (peer) peer->is_listed = true;
     }
     HASH_ITER (hh, peers->items, peer, next) {
-        if (!peer->is_listed) broker_liveness_miss(&peers->liveness, peer->session);
+        if (!peer->is_listed) broker_liveness_mark_missing(&peers->liveness, peer->session);
         if (!peer->is_listed && !peer->is_busy) peer_free(peer);
     }
     peers->is_listed = true;
@@ -347,7 +347,7 @@ static void on_rules(struct broker_rule_records *records, struct broker_isolatio
     struct broker_peers *peers = rt_container_of(records, struct broker_peers, records);
     json_decref(peers->rules.domains);
     peers->rules.domains = domains;
-    broker_load_rules_isolate(&peers->rules, &peers->cluster, isolation);
+    broker_load_rules_set_isolation(&peers->rules, &peers->cluster, isolation);
     peers_settle(peers);
 }
 

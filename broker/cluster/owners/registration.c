@@ -54,8 +54,8 @@ static void record_print(json_t *value, struct rt_buf *record) {
     json_decref(value);
 }
 
-void broker_registration_sign(const struct broker_registration *registration,
-                              struct rt_buf *record) {
+void broker_registration_print_owner(const struct broker_registration *registration,
+                                     struct rt_buf *record) {
     const struct broker_urls *urls = &registration->urls;
     record_print(json_pack("{s:o, s:o, s:o, s:o, s:b, s:o}", "nativeUrl", url_json(urls->service),
                            "nativeUrlTls", url_json(urls->service_tls), "httpUrl",
@@ -64,8 +64,8 @@ void broker_registration_sign(const struct broker_registration *registration,
                  record);
 }
 
-void broker_registration_report(const struct broker_registration *registration,
-                                const struct broker_load *load, struct rt_buf *record) {
+void broker_registration_print_report(const struct broker_registration *registration,
+                                      const struct broker_load *load, struct rt_buf *record) {
     const struct broker_urls *urls = &registration->urls;
     json_t *bundles = json_array();
     for (size_t i = 0; i < load->bundle_count; i++)
@@ -88,8 +88,9 @@ void broker_registration_report(const struct broker_registration *registration,
     record_print(report, record);
 }
 
-void broker_registration_look(const struct broker_registration *registration, const char *version,
-                              uint64_t began_ms, struct rt_buf *record) {
+void broker_registration_print_lookup(const struct broker_registration *registration,
+                                      const char *version, uint64_t began_ms,
+                                      struct rt_buf *record) {
     const struct broker_urls *urls = &registration->urls;
     record_print(json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:s, s:I, s:s, s:{}}",
                            "webServiceUrl", url_json(urls->web), "webServiceUrlTls",

@@ -35,15 +35,16 @@ struct broker_load {
     double pinned;  // work per second that is in no bundle
 };
 
-void broker_registration_sign(const struct broker_registration *registration,
-                              struct rt_buf *record);  // ownership record
-void broker_registration_report(const struct broker_registration *registration,
-                                const struct broker_load *load, struct rt_buf *record);
+void broker_registration_print_owner(const struct broker_registration *registration,
+                                     struct rt_buf *record);  // ownership record
+void broker_registration_print_report(const struct broker_registration *registration,
+                                      const struct broker_load *load, struct rt_buf *record);
 
 // Appends the registration for Pulsar's extensible load manager (BrokerLookupData), which has no
 // load report.
-void broker_registration_look(const struct broker_registration *registration, const char *version,
-                              uint64_t began_ms, struct rt_buf *record);
+void broker_registration_print_lookup(const struct broker_registration *registration,
+                                      const char *version, uint64_t began_ms,
+                                      struct rt_buf *record);
 
 // Reads the addresses from a record of either format; texts live in the arena. If `listener` is not
 // "", the client addresses are those of that advertised listener; returns false if the broker does

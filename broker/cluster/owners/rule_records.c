@@ -6,7 +6,7 @@
 static void read_all(struct broker_rule_records *records);
 
 // Ends a round of reading the records, which is complete or has failed.
-static void end(struct broker_rule_records *records, rt_err err) {
+static void read_end(struct broker_rule_records *records, rt_err err) {
     struct broker_isolation *isolation = records->isolation;
     json_t *domains = records->domains;
     bool is_over = !err && !records->reads_again && !records->closed;
@@ -41,7 +41,7 @@ static void on_domain(struct meta_record_op *op, rt_err err) {
     struct rt_bytes name = records->names[records->name++];
     json_t *record = NULL, *id;
     size_t i;
-    if (err && err != RT_ENOTFOUND) return end(records, err);
+    if (err && err != RT_ENOTFOUND) return read_end(records, err);
     if (!err) record_parse(op, "failureDomain", &record);
     json_array_foreach(json_object_get(record, "brokers"), i, id) {
         if (json_is_string(id))
@@ -53,7 +53,7 @@ static void on_domain(struct meta_record_op *op, rt_err err) {
 }
 
 static void domain_next(struct broker_rule_records *records) {
-    if (records->name == records->name_count) return end(records, RT_OK);
+    if (records->name == records->name_count) return read_end(records, RT_OK);
     struct rt_bytes name = records->names[records->name];
     const char *path = rt_arena_print(&records->arena, "/admin/clusters/%s/failureDomain/%.*s",
                                       records->cluster, (int)name.size, (const char *)name.data);
@@ -63,7 +63,7 @@ static void domain_next(struct broker_rule_records *records) {
 
 static void on_domains(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
-    if (err && err != RT_ENOTFOUND) return end(records, err);
+    if (err && err != RT_ENOTFOUND) return read_end(records, err);
     records->names = op->names;
     records->name_count = err ? 0 : op->name_count;
     records->name = 0;
@@ -78,7 +78,7 @@ static const char *domains_path(struct broker_rule_records *records) {
 // watch a missing record.
 static void on_domains_exist(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
-    if (err) return end(records, err == RT_ENOTFOUND ? RT_OK : err);
+    if (err) return read_end(records, err == RT_ENOTFOUND ? RT_OK : err);
     meta_record_list(records->access->records, op, rt_bytes_of(domains_path(records)),
                      &records->arena, &records->watch, on_domains);
 }
@@ -88,11 +88,11 @@ static void on_domains_exist(struct meta_record_op *op, rt_err err) {
 static void on_isolation(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
     json_t *record = NULL;
-    if (err && err != RT_ENOTFOUND) return end(records, err);
+    if (err && err != RT_ENOTFOUND) return read_end(records, err);
     if (!err) record_parse(op, "namespaceIsolationPolicies", &record);
     records->isolation = broker_isolation_open(record);
     json_decref(record);
-    if (!records->uses_domains) return end(records, RT_OK);
+    if (!records->uses_domains) return read_end(records, RT_OK);
     records->domains = json_object();
     meta_record_follow(records->access->records, op, rt_bytes_of(domains_path(records)),
                        &records->arena, &records->watch, on_domains_exist);
@@ -109,7 +109,7 @@ static void read_all(struct broker_rule_records *records) {
                        &records->watch, on_isolation);
 }
 
-static void on_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct broker_rule_records *records = rt_container_of(watch, struct broker_rule_records, watch);
     (void)event;
     records->is_current = false;
@@ -129,7 +129,7 @@ void broker_rule_records_open(struct broker_rule_records *records, struct rt_loo
                               struct ledger_access *access) {
     records->loop = loop;
     records->access = access;
-    records->watch.fired = on_fired;
+    records->watch.fired = on_watch_event;
     rt_timer_init(&records->retry, loop, retry_fire, "broker.rule_records");
     read_all(records);
 }

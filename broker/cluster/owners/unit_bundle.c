@@ -19,7 +19,7 @@ static bool is_self(const struct broker_owners *owners, const char *id) {
     return id && strcmp(id, owners->registration.id) == 0;
 }
 
-static void put(struct broker_owners *owners, const char *name, struct broker_unit unit) {
+static void unit_put(struct broker_owners *owners, const char *name, struct broker_unit unit) {
     broker_units_put(owners->table.units, name, &unit);
 }
 
@@ -45,19 +45,19 @@ static void assign(struct owned *owned, const struct broker_unit *unit) {
     int64_t version = unit ? unit->version : 0;
     if (!owned_is_wanted(owned)) return owned_answer(owned, BROKER_OWNER_NOBODY, NULL, false);
     if (owners->is_aside) return owned_refer(owned);
-    if (owned->asked_version > version || !owners_groups_know(owners, owned->name)) return;
+    if (owned->asked_version > version || !owners_groups_ensure(owners, owned->name)) return;
     const struct broker_peer *chosen =
-        owned_is_given(owned) ? broker_peers_find(&owners->peers, owners->registration.id)
-                              : broker_peers_choose(&owners->peers, owned->name);
+        owned_is_assigned_here(owned) ? broker_peers_find(&owners->peers, owners->registration.id)
+                                      : broker_peers_choose(&owners->peers, owned->name);
     if (!chosen) return owned_fail_unplaced(owned);
     owned->asked_version = version + 1;
-    put(owners, owned->name,
-        (struct broker_unit){.state = BROKER_UNIT_ASSIGNING, .to = chosen->id});
+    unit_put(owners, owned->name,
+             (struct broker_unit){.state = BROKER_UNIT_ASSIGNING, .to = chosen->id});
 }
 
 // Called with the owner's liveness. If it is dead, the requests wait until the leader has assigned
 // the bundle to another broker.
-static void on_life(struct broker_life_wait *wait, bool is_dead) {
+static void on_liveness(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
     if (owned->is_over && owned->is_evicting) return;  // ended by unit_evicted
@@ -86,7 +86,7 @@ void unit_decide(struct owned *owned) {
         else if (owned->asks_life)
             return;
         else if (!owned->is_confirmed)
-            owned_ask_life(owned, peer->session, on_life);
+            owned_check_liveness(owned, peer->session, on_liveness);
         else
             owned_answer(owned, BROKER_OWNER_OTHER, peer->record, false);
     } else if (owned->state == OWNED_LOOKING &&
@@ -98,7 +98,7 @@ void unit_decide(struct owned *owned) {
 // GIVING UP
 
 // Reports the bundle's new broker to the clients that wait for its address during a move.
-static void depart(const struct owned *owned, const char *to) {
+static void departure_notify(const struct owned *owned, const char *to) {
     struct broker_owners *owners = owned->owners;
     const struct broker_peer *peer = to ? broker_peers_find(&owners->peers, to) : NULL;
     struct rt_arena arena = {0};
@@ -109,21 +109,21 @@ static void depart(const struct owned *owned, const char *to) {
     rt_arena_fini(&arena);
 }
 
-static void given_up(struct owned *owned, const char *to) {
+static void release_complete(struct owned *owned, const char *to) {
     rt_log_info("broker", "has given up a bundle name=%s to=%s", owned->name, to ? to : "");
     struct broker_owners *owners = owned->owners;
-    depart(owned, to);
-    owned_over(owned);
+    departure_notify(owned, to);
+    owned_finish(owned);
     owners->given_up(owners);
 }
 
 // Writes the next row, once the bundle's topics are closed as a releasing row demanded.
 static void release_end(struct broker_owners *owners, const char *name,
                         const struct broker_unit *unit) {
-    put(owners, name,
-        (struct broker_unit){.state = unit->to ? BROKER_UNIT_ASSIGNING : BROKER_UNIT_FREE,
-                             .to = unit->to,
-                             .from = unit->from});
+    unit_put(owners, name,
+             (struct broker_unit){.state = unit->to ? BROKER_UNIT_ASSIGNING : BROKER_UNIT_FREE,
+                                  .to = unit->to,
+                                  .from = unit->from});
 }
 
 // Returns whether the bundle no longer exists in its namespace: the broker that assigned it did not
@@ -137,10 +137,10 @@ static bool is_obsolete(const struct owned *owned) {
 }
 
 // Takes a bundle that is new, or that came back while it was being given up.
-static void take(struct owned *owned) {
-    if (owned->state == OWNED_LEAVING) depart(owned, NULL);
+static void ownership_take(struct owned *owned) {
+    if (owned->state == OWNED_LEAVING) departure_notify(owned, NULL);
     owned_released(owned);
-    owned_held(owned);
+    owned_mark_held(owned);
     if (owned->owners->is_leaving)
         unit_leave(owned);
     else if (is_obsolete(owned))
@@ -152,34 +152,34 @@ static void take(struct owned *owned) {
 void unit_evicted(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     const struct broker_unit *unit = broker_units_find(owners->table.units, owned->name);
-    if (owned->is_over && owned->asks_life) return;  // ended by on_life
+    if (owned->is_over && owned->asks_life) return;  // ended by on_liveness
     if (owned->is_over) return owned_end(owned);
     if (unit && unit->state == BROKER_UNIT_RELEASING && is_self(owners, unit->from)) {
         if (is_obsolete(owned)) return broker_units_remove(owners->table.units, owned->name);
         return release_end(owners, owned->name, unit);
     }
     bool is_back = unit && unit->state == BROKER_UNIT_OWNED && is_self(owners, unit->to);
-    if (is_back && owners_take_bundles(owners)) return take(owned);
-    given_up(owned, unit && !is_back ? unit->to : NULL);
+    if (is_back && owners_take_bundles(owners)) return ownership_take(owned);
+    release_complete(owned, unit && !is_back ? unit->to : NULL);
 }
 
 void unit_release(struct owned *owned, const char *to) {
     struct broker_owners *owners = owned->owners;
     rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
-    put(owners, owned->name,
-        (struct broker_unit){
-            .state = BROKER_UNIT_RELEASING, .to = to, .from = owners->registration.id});
+    unit_put(owners, owned->name,
+             (struct broker_unit){
+                 .state = BROKER_UNIT_RELEASING, .to = to, .from = owners->registration.id});
 }
 
 void unit_leave(struct owned *owned) {
     struct broker_peers *peers = &owned->owners->peers;
-    broker_load_bundle_free(broker_load_bundle_get(&peers->cluster, owned->name),
-                            rt_loop_now(owned->owners->loop));
+    broker_load_bundle_unassign(broker_load_bundle_get(&peers->cluster, owned->name),
+                                rt_loop_now(owned->owners->loop));
     const struct broker_peer *to = broker_peers_choose(peers, owned->name);
     unit_release(owned, to ? to->id : NULL);
 }
 
-static void leave(struct owned *owned, bool moves) {
+static void eviction_start(struct owned *owned, bool moves) {
     owned->eviction.moves = moves;
     owned_leave(owned);
 }
@@ -201,12 +201,12 @@ static void on_owned(struct broker_owners *owners, const char *name, struct owne
         if (!owners_take_bundles(owners)) return;  // the leader gives it to another broker
         if (!owned && unit_name_read(name, &space, &range))
             owned = owned_new(owners, space, &range);
-        if (owned && owned->state != OWNED_HELD && !owned->is_evicting) take(owned);
+        if (owned && owned->state != OWNED_HELD && !owned->is_evicting) ownership_take(owned);
     } else if (owned && owned->state == OWNED_HELD) {
         rt_log_warn("broker", "another broker has taken a bundle name=%s", name);
-        leave(owned, true);
+        eviction_start(owned, true);
     } else if (owned && owned->state == OWNED_LEAVING && !owned->is_evicting) {
-        given_up(owned, unit->to);
+        release_complete(owned, unit->to);
     } else if (owned) {
         unit_decide(owned);
     }
@@ -219,7 +219,7 @@ static void on_releasing(struct broker_owners *owners, const char *name, struct 
     } else if (!owned || owned->state == OWNED_LOOKING) {
         release_end(owners, name, unit);  // a former process of this broker had it
     } else if (owned->state == OWNED_HELD) {
-        leave(owned, unit->to != NULL);
+        eviction_start(owned, unit->to != NULL);
     }
 }
 
@@ -231,14 +231,14 @@ static bool is_within(const struct owned *part, const struct owned *whole) {
 }
 
 // Returns whether this broker also has a larger bundle that contains this one.
-static bool is_part(const struct owned *part) {
+static bool is_split_child(const struct owned *part) {
     for (const struct owned *whole = part->owners->items; whole; whole = whole->hh.next) {
         if (is_within(part, whole)) return true;
     }
     return false;
 }
 
-static bool has_all_parts(const struct owned *whole) {
+static bool has_all_children(const struct owned *whole) {
     uint64_t width = whole->eviction.range.high - whole->eviction.range.low;
     for (const struct owned *part = whole->owners->items; part; part = part->hh.next) {
         if (is_within(part, whole)) width -= part->eviction.range.high - part->eviction.range.low;
@@ -255,16 +255,16 @@ static void on_deleted(struct broker_owners *owners, const char *name, struct ow
     if (unit_name_read(name, &space, &range)) broker_bundle_ranges_expire(&owners->bounds, space);
     if (is_self(owners, unit->from)) broker_units_remove(owners->table.units, name);
     if (!owned || owned->is_evicting) return;
-    if (owned->state == OWNED_HELD && !has_all_parts(owned)) return leave(owned, false);
-    owned_over(owned);
+    if (owned->state == OWNED_HELD && !has_all_children(owned)) return eviction_start(owned, false);
+    owned_finish(owned);
 }
 
 // Called when the table says that the bundle has no broker.
 static void on_free(struct owned *owned) {
     if (!owned || owned->is_evicting) return;
-    if (owned->state == OWNED_HELD && is_part(owned)) return owned_over(owned);
-    if (owned->state == OWNED_HELD) return leave(owned, false);
-    if (owned->state == OWNED_LEAVING) return given_up(owned, NULL);
+    if (owned->state == OWNED_HELD && is_split_child(owned)) return owned_finish(owned);
+    if (owned->state == OWNED_HELD) return eviction_start(owned, false);
+    if (owned->state == OWNED_LEAVING) return release_complete(owned, NULL);
     unit_decide(owned);
 }
 
@@ -272,14 +272,14 @@ static void on_free(struct owned *owned) {
 // bundle. The row may get lost, so unit_timeout checks again.
 static void abandon_if_obsolete(struct owned *owned) {
     if (!is_obsolete(owned)) return;
-    if (!is_part(owned)) return unit_release(owned, NULL);
+    if (!is_split_child(owned)) return unit_release(owned, NULL);
     rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     broker_units_remove(owned->owners->table.units, owned->name);
 }
 
 // Gives up the sub-ranges of `name` that are not bundles. A forced row may have ended a split
 // without removing their rows: these removals were lost, or the leader has written the row.
-static void parts_abandon(struct broker_owners *owners, const char *name) {
+static void children_abandon(struct broker_owners *owners, const char *name) {
     struct rt_bytes space;
     struct broker_range whole;
     if (!unit_name_read(name, &space, &whole)) return;
@@ -298,23 +298,23 @@ static void load_move(struct broker_owners *owners, const char *name,
                       const struct broker_unit *unit) {
     struct broker_load_cluster *cluster = &owners->peers.cluster;
     if (!broker_unit_owner(unit))
-        return broker_load_bundle_free(broker_load_bundle_get(cluster, name),
-                                       rt_loop_now(owners->loop));
+        return broker_load_bundle_unassign(broker_load_bundle_get(cluster, name),
+                                           rt_loop_now(owners->loop));
     struct broker_load_member *member = broker_load_member_find(cluster, broker_unit_owner(unit));
     if (!member) return;
     broker_load_bundle_promise(broker_load_bundle_get(cluster, name), member,
                                rt_loop_now(owners->loop));
 }
 
-static void row_follow(struct broker_owners *owners, const char *name, struct owned *owned,
-                       const struct broker_unit *unit) {
+static void row_apply(struct broker_owners *owners, const char *name, struct owned *owned,
+                      const struct broker_unit *unit) {
     switch ((int)(unit ? unit->state : BROKER_UNIT_INIT)) {
     case BROKER_UNIT_OWNED: return on_owned(owners, name, owned, unit);
     case BROKER_UNIT_ASSIGNING:
         if (is_self(owners, unit->to) && owners_take_bundles(owners))
-            put(owners, name,
-                (struct broker_unit){
-                    .state = BROKER_UNIT_OWNED, .to = unit->to, .from = unit->from});
+            unit_put(owners, name,
+                     (struct broker_unit){
+                         .state = BROKER_UNIT_OWNED, .to = unit->to, .from = unit->from});
         if (owned) unit_decide(owned);
         return;
     case BROKER_UNIT_RELEASING: return on_releasing(owners, name, owned, unit);
@@ -329,9 +329,9 @@ void unit_changed(struct broker_owners *owners, const char *name, const struct b
     HASH_FIND_STR(owners->items, name, owned);
     load_move(owners, name, unit);
     if (owned) owned->is_confirmed = false;
-    row_follow(owners, name, owned, unit);
+    row_apply(owners, name, owned, unit);
     unit_split_changed(owners, name, unit);
-    if (unit && unit->is_forced) parts_abandon(owners, name);
+    if (unit && unit->is_forced) children_abandon(owners, name);
 }
 
 // Releases the rows that still name this broker rather than load their topics, since they may be
@@ -340,18 +340,18 @@ void unit_rejoin(struct broker_owners *owners) {
     for (const struct broker_unit_row *row = owners->table.units->rows; row; row = row->hh.next) {
         const struct broker_unit *unit = &row->unit;
         if (!is_self(owners, unit->to)) continue;
-        if (unit->state == BROKER_UNIT_ASSIGNING) row_follow(owners, row->name, NULL, unit);
+        if (unit->state == BROKER_UNIT_ASSIGNING) row_apply(owners, row->name, NULL, unit);
         if (unit->state == BROKER_UNIT_OWNED)
-            put(owners, row->name,
-                (struct broker_unit){.state = BROKER_UNIT_RELEASING, .from = unit->to});
+            unit_put(owners, row->name,
+                     (struct broker_unit){.state = BROKER_UNIT_RELEASING, .from = unit->to});
     }
 }
 
 // Called when the namespace's bundles have changed and no longer include this one. It is released,
 // as split by a broker that did not own it, unless a split in progress concerns it: then it is
 // missing only for a moment.
-void unit_rebound(struct owned *owned, bool has_bundles) {
-    if (owned->state == OWNED_LOOKING) return owned_over(owned);
+void unit_ranges_changed(struct owned *owned, bool has_bundles) {
+    if (owned->state == OWNED_LOOKING) return owned_finish(owned);
     if (owned->state != OWNED_HELD) return;
     if (!has_bundles || !unit_is_being_split(owned->owners, owned)) unit_release(owned, NULL);
 }

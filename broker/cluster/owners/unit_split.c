@@ -52,21 +52,21 @@ static void split_done(struct rt_task *task) {
     asked->done(asked, asked->err);
 }
 
-static void answer(struct broker_owners *owners, struct broker_split *asked, rt_err err) {
+static void split_answer(struct broker_owners *owners, struct broker_split *asked, rt_err err) {
     asked->err = err;
     rt_task_init(&asked->task, split_done, "broker.split");
     rt_defer(owners->loop, &asked->task);
 }
 
-static void tell(struct unit_split *split, rt_err err) {
-    if (split->asked) answer(split->owners, split->asked, err);
+static void caller_notify(struct unit_split *split, rt_err err) {
+    if (split->asked) split_answer(split->owners, split->asked, err);
     split->asked = NULL;
     rt_timer_cancel(&split->timeout);
 }
 
 static void split_end(struct unit_split *split, rt_err err) {
     struct broker_owners *owners = split->owners;
-    tell(split, err);
+    caller_notify(split, err);
     rt_list_remove(&split->link);
     rt_list_remove(&split->wait.link);
     rt_timer_cancel(&split->timer);
@@ -77,12 +77,12 @@ static void split_end(struct unit_split *split, rt_err err) {
 }
 
 // Returns true if the split has ended while its operation was under way.
-static bool op_ended(struct unit_split *split) {
+static bool free_if_over(struct unit_split *split) {
     struct broker_owners *owners = split->owners;
     split->is_busy = false;
     if (!split->is_over) return false;
     split_free(split);
-    owners_part_closed(owners);
+    owners_child_closed(owners);
     return true;
 }
 
@@ -96,17 +96,17 @@ static struct unit_split *split_find(const struct broker_owners *owners, const c
 
 // ROWS
 
-static void put(struct broker_owners *owners, const char *name, struct broker_unit unit) {
+static void unit_put(struct broker_owners *owners, const char *name, struct broker_unit unit) {
     broker_units_put(owners->table.units, name, &unit);
 }
 
-static const char *part_name(struct unit_split *split, const char *range) {
+static const char *child_name(struct unit_split *split, const char *range) {
     return rt_arena_print(&split->arena, "%.*s/%s", (int)split->space.size,
                           (const char *)split->space.data, range);
 }
 
 // Ends the split with rows that match the namespace's `bundles`, which is NULL if it was deleted.
-static void conclude(struct unit_split *split, const json_t *bundles) {
+static void split_conclude(struct unit_split *split, const json_t *bundles) {
     struct broker_owners *owners = split->owners;
     const char *range, *id = owners->registration.id;
     const json_t *to;
@@ -116,13 +116,14 @@ static void conclude(struct unit_split *split, const json_t *bundles) {
         if (broker_range_parse(range, &part) && bundles && broker_bundles_have(bundles, &part))
             continue;
         has_all = false;
-        broker_units_remove(owners->table.units, part_name(split, range));
+        broker_units_remove(owners->table.units, child_name(split, range));
     }
     if (is_whole)
-        put(owners, split->name,
-            (struct broker_unit){.state = BROKER_UNIT_OWNED, .to = id, .is_forced = true});
+        unit_put(owners, split->name,
+                 (struct broker_unit){.state = BROKER_UNIT_OWNED, .to = id, .is_forced = true});
     else
-        put(owners, split->name, (struct broker_unit){.state = BROKER_UNIT_DELETED, .from = id});
+        unit_put(owners, split->name,
+                 (struct broker_unit){.state = BROKER_UNIT_DELETED, .from = id});
     rt_log_info("broker", "a bundle %s name=%s", is_whole ? "could not be split" : "was split",
                 split->name);
     split_end(split, has_all ? RT_OK : split->refusal ? split->refusal : RT_ENOTFOUND);
@@ -130,7 +131,7 @@ static void conclude(struct unit_split *split, const json_t *bundles) {
 
 // THE BOUNDARIES
 
-static void bounds_get(struct unit_split *split);
+static void ranges_get(struct unit_split *split);
 
 static void try_later(struct unit_split *split) {
     rt_timer_retry(&split->timer, RT_RETRY_NORMAL);
@@ -138,10 +139,10 @@ static void try_later(struct unit_split *split) {
 
 static void on_written(struct meta_record_op *op, rt_err err) {
     struct unit_split *split = rt_container_of(op, struct unit_split, op);
-    if (op_ended(split)) return;
-    if (!err) return conclude(split, split->bundles);
+    if (free_if_over(split)) return;
+    if (!err) return split_conclude(split, split->bundles);
     if (err != RT_EAGAIN && err != RT_ENOTFOUND) split->refusal = err;
-    bounds_get(split);
+    ranges_get(split);
 }
 
 // Returns false if the bundle cannot be split as the row says.
@@ -159,7 +160,7 @@ static bool bundles_split(const struct unit_split *split) {
     return true;
 }
 
-static void bounds_write(struct unit_split *split, json_t *record) {
+static void ranges_write(struct unit_split *split, json_t *record) {
     struct rt_buf text = {0};
     json_object_set(record, "bundles", split->bundles);
     rt_json_print(record, &text);
@@ -175,8 +176,8 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     struct unit_split *split = rt_container_of(op, struct unit_split, op);
     struct broker_bundle_ranges *bounds = &split->owners->bounds;
     json_t *record = NULL;
-    if (op_ended(split)) return;
-    if (err == RT_ENOTFOUND) return conclude(split, NULL);
+    if (free_if_over(split)) return;
+    if (err == RT_ENOTFOUND) return split_conclude(split, NULL);
     if (err || rt_json_parse(op->data, &record, NULL)) return try_later(split);
     const struct broker_bundle_ranges_space *space =
         broker_bundle_ranges_known(bounds, split->space);
@@ -187,20 +188,20 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!split->bundles) {
         try_later(split);
     } else if (split->refusal || !broker_bundles_have(split->bundles, &split->range)) {
-        conclude(split, split->bundles);
+        split_conclude(split, split->bundles);
     } else if (bundles_split(split)) {
-        bounds_write(split, record);
+        ranges_write(split, record);
     } else {
         split->refusal = RT_EINVAL;
-        bounds_get(split);
+        ranges_get(split);
     }
     json_decref(record);
 }
 
 // The local policies exist now, unless the namespace was deleted. They are read after a sync, since
 // a server of the metadata service may be behind.
-static void on_bounds(struct broker_bundle_ranges_wait *wait,
-                      const struct broker_bundle_ranges_space *space, rt_err err) {
+static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
+                             const struct broker_bundle_ranges_space *space, rt_err err) {
     struct unit_split *split = rt_container_of(wait, struct unit_split, wait);
     (void)space;
     if (err && err != RT_ENOTFOUND) return try_later(split);
@@ -212,7 +213,7 @@ static void on_bounds(struct broker_bundle_ranges_wait *wait,
                        &split->arena, NULL, on_record);
 }
 
-static void bounds_get(struct unit_split *split) {
+static void ranges_get(struct unit_split *split) {
     assert(!split->is_busy);
     rt_timer_cancel(&split->timer);
     rt_list_remove(&split->wait.link);
@@ -221,36 +222,37 @@ static void bounds_get(struct unit_split *split) {
 
 // THE PARTS: the new bundles get owners before clients can ask for them.
 
-static void parts_check(struct unit_split *split, bool writes) {
+static void children_check(struct unit_split *split, bool writes) {
     struct broker_owners *owners = split->owners;
     const char *range;
     const json_t *to;
     bool has_all = true;
     if (!split->parts || split->has_parts) return;
     json_object_foreach(split->parts, range, to) {
-        const char *name = part_name(split, range);
+        const char *name = child_name(split, range);
         if (broker_units_find(owners->table.units, name)) continue;
         has_all = false;
         if (writes)
-            put(owners, name,
+            unit_put(
+                owners, name,
                 (struct broker_unit){.state = BROKER_UNIT_OWNED, .to = owners->registration.id});
     }
     split->has_parts = has_all;
-    if (has_all) return bounds_get(split);
+    if (has_all) return ranges_get(split);
     if (writes) rt_timer_after(&split->timer, TIMEOUT_MS * RT_NS_PER_MS);
 }
 
 static void split_fire(struct rt_timer *timer) {
     struct unit_split *split = rt_container_of(timer, struct unit_split, timer);
-    if (split->has_parts) return bounds_get(split);
-    parts_check(split, true);
+    if (split->has_parts) return ranges_get(split);
+    children_check(split, true);
 }
 
 // Times out the request. The split itself goes on, unless its row was lost.
 static void timeout_fire(struct rt_timer *timer) {
     struct unit_split *split = rt_container_of(timer, struct unit_split, timeout);
     if (split->parts)
-        tell(split, RT_ETIMEDOUT);
+        caller_notify(split, RT_ETIMEDOUT);
     else
         split_end(split, RT_EBUSY);
 }
@@ -259,7 +261,7 @@ static struct unit_split *split_new(struct broker_owners *owners, const char *na
     struct unit_split *split = rt_alloc_zero(1, sizeof(*split) + strlen(name) + 1);
     memcpy(split->name, name, strlen(name));
     split->owners = owners;
-    split->wait.done = on_bounds;
+    split->wait.done = on_bundle_ranges;
     rt_list_init(&split->wait.link);
     rt_timer_init(&split->timer, owners->loop, split_fire, "broker.split");
     rt_timer_init(&split->timeout, owners->loop, timeout_fire, "broker.split_patience");
@@ -277,14 +279,14 @@ void unit_split_changed(struct broker_owners *owners, const char *name,
     struct rt_bytes space;
     struct broker_range range;
     rt_list_each (node, &owners->splits)
-        parts_check(rt_container_of(node, struct unit_split, link), false);
+        children_check(rt_container_of(node, struct unit_split, link), false);
     if (split && !is_ours) split_end(split, RT_EBUSY);  // another row came first
     if (!is_ours || !unit_name_read(name, &space, &range)) return;
     if (!split) split = split_new(owners, name);
     if (split->parts) return;
     split->parts = unit->parts ? json_incref((json_t *)unit->parts) : json_object();
     if (split->asked) rt_timer_after(&split->timeout, ANSWER_MS * RT_NS_PER_MS);
-    parts_check(split, true);
+    children_check(split, true);
 }
 
 void unit_splits_stop(struct broker_owners *owners) {
@@ -316,7 +318,7 @@ bool broker_owners_split(struct broker_owners *owners, struct rt_bytes space,
     char text[BROKER_RANGE_TEXT_SIZE];
     if (!owned) return false;
     if (owned->state != OWNED_HELD || split_find(owners, owned->name)) {
-        answer(owners, asked, RT_EBUSY);
+        split_answer(owners, asked, RT_EBUSY);
         return true;
     }
     json_t *parts = json_object();
@@ -329,9 +331,9 @@ bool broker_owners_split(struct broker_owners *owners, struct rt_bytes space,
     struct unit_split *split = split_new(owners, owned->name);
     split->asked = asked;
     rt_timer_after(&split->timeout, TIMEOUT_MS * RT_NS_PER_MS);
-    put(owners, owned->name,
-        (struct broker_unit){
-            .state = BROKER_UNIT_SPLITTING, .from = owners->registration.id, .parts = parts});
+    unit_put(owners, owned->name,
+             (struct broker_unit){
+                 .state = BROKER_UNIT_SPLITTING, .from = owners->registration.id, .parts = parts});
     json_decref(parts);
     return true;
 }

@@ -23,7 +23,8 @@ static bool is_missing(const struct broker_owners *owners, const char *id) {
 }
 
 // Returns the dead broker that has to act for the bundle; NULL: none.
-static const char *missing_of(const struct broker_owners *owners, const struct broker_unit *unit) {
+static const char *missing_broker_of(const struct broker_owners *owners,
+                                     const struct broker_unit *unit) {
     if (unit->state == BROKER_UNIT_OWNED) return is_missing(owners, unit->to) ? unit->to : NULL;
     if (!broker_unit_is_moving(unit)) return NULL;
     if (is_missing(owners, unit->from)) return unit->from;
@@ -36,11 +37,11 @@ static bool is_same(const char *a, const char *b) {
 
 // Writes a forced row for the bundle. It names the former owner as the source, which closes the
 // topics if it is still alive.
-static void override(struct broker_owners *owners, const struct broker_unit_row *row) {
+static void row_override(struct broker_owners *owners, const struct broker_unit_row *row) {
     const struct broker_unit *unit = &row->unit;
     struct broker_load_bundle *bundle = broker_load_bundle_get(&owners->peers.cluster, row->name);
     const char *former = unit->state == BROKER_UNIT_OWNED ? unit->to : unit->from;
-    broker_load_bundle_free(bundle, rt_loop_now(owners->loop));
+    broker_load_bundle_unassign(bundle, rt_loop_now(owners->loop));
     const struct broker_peer *chosen = broker_peers_choose(&owners->peers, row->name);
     struct broker_unit next = {.is_forced = true, .from = former};
     if (!chosen) {
@@ -66,9 +67,9 @@ static void row_check(struct broker_owners *owners, struct broker_unit_row *row,
     bool is_over = unit->state == BROKER_UNIT_FREE || unit->state == BROKER_UNIT_DELETED;
     if (is_over && age_ms > KEPT_MS) return broker_units_remove(owners->table.units, row->name);
     bool is_stuck = broker_unit_is_moving(unit) && age_ms > STUCK_MS;
-    row->strikes = is_stuck || missing_of(owners, unit) ? row->strikes + 1 : 0;
-    if (row->strikes % (STRIKES + 1) == STRIKES && owners_groups_know(owners, row->name))
-        override(owners, row);
+    row->strikes = is_stuck || missing_broker_of(owners, unit) ? row->strikes + 1 : 0;
+    if (row->strikes % (STRIKES + 1) == STRIKES && owners_groups_ensure(owners, row->name))
+        row_override(owners, row);
 }
 
 static bool may_act(struct broker_owners *owners) {

@@ -10,7 +10,7 @@ enum { LEAVING_MS = 30000 };
 
 // TOPICS OF THE LEADER. They carry the ownership table, so they cannot depend on it.
 
-static bool leads_now(const struct broker_owners *owners) {
+static bool is_leader(const struct broker_owners *owners) {
     return !owners->is_aside && owners->peers.is_known && broker_peers_lead(&owners->peers);
 }
 
@@ -21,7 +21,7 @@ static void ask_leader(struct broker_ask *ask) {
     const struct broker_peer *leader = broker_peers_leader(&owners->peers);
     if (!owners->peers.is_known || !leader) return;
     if (owners->is_aside && broker_peer_is_self(leader)) return owners_ask_refer(ask);
-    ask->owner = leads_now(owners) ? BROKER_OWNER_SELF : BROKER_OWNER_OTHER;
+    ask->owner = is_leader(owners) ? BROKER_OWNER_SELF : BROKER_OWNER_OTHER;
     owners_ask_locate(ask, leader->record);
 }
 
@@ -34,7 +34,7 @@ static void on_closed(struct broker_eviction *eviction) {
     struct closing *closing = rt_container_of(eviction, struct closing, eviction);
     struct broker_owners *owners = closing->owners;
     rt_free(closing);
-    owners_part_closed(owners);
+    owners_child_closed(owners);
 }
 
 // Closes the leader's topics, because another broker leads and serves them now.
@@ -53,7 +53,7 @@ static void topics_close(struct broker_owners *owners) {
 }
 
 static void peers_changed(struct broker_owners *owners) {
-    bool leads = leads_now(owners);
+    bool leads = is_leader(owners);
     if (owners->serves_channel && !leads && !owners->closed) topics_close(owners);
     owners->serves_channel = leads;
     if (!leads || owners->closed)
@@ -68,7 +68,7 @@ static void peers_changed(struct broker_owners *owners) {
 
 // LOAD. Reports do not say which bundles a broker has: the table does.
 
-void broker_owners_loaded(struct broker_owners *owners, const char *id, json_t *report) {
+void broker_owners_apply_report(struct broker_owners *owners, const char *id, json_t *report) {
     json_t *names = json_array();
     const struct broker_unit_row *row = owners->table.units->rows;
     if (!broker_load_member_find(&owners->peers.cluster, id)) return json_decref(names);
@@ -89,21 +89,21 @@ static bool has_bundles(const struct broker_owners *owners) {
     return false;
 }
 
-static void left(struct broker_owners *owners) {
+static void leave_complete(struct broker_owners *owners) {
     struct rt_task *task = owners->left;
     owners->left = NULL;
     rt_timer_cancel(&owners->leaving);
     if (task) rt_defer(owners->loop, task);
 }
 
-static void on_leaving(struct rt_timer *timer) {
+static void on_leave_timeout(struct rt_timer *timer) {
     struct broker_owners *owners = rt_container_of(timer, struct broker_owners, leaving);
     rt_log_warn("broker", "the broker stops before all its bundles have moved to others");
-    left(owners);
+    leave_complete(owners);
 }
 
-static void check_left(struct broker_owners *owners) {
-    if (owners->left && !has_bundles(owners)) left(owners);
+static void leave_check(struct broker_owners *owners) {
+    if (owners->left && !has_bundles(owners)) leave_complete(owners);
 }
 
 static void on_row(struct broker_units_owner *owner, const char *name,
@@ -111,7 +111,7 @@ static void on_row(struct broker_units_owner *owner, const char *name,
     unit_changed(rt_container_of(owner, struct broker_owners, units_owner), name, unit);
 }
 
-static void on_known(struct broker_units_owner *owner) {
+static void on_table_loaded(struct broker_units_owner *owner) {
     const struct broker_owners *owners = rt_container_of(owner, struct broker_owners, units_owner);
     struct owned *owned, *next;
     HASH_ITER (hh, owners->items, owned, next) owned_decide(owned);
@@ -123,30 +123,30 @@ void broker_owners_use_table(struct broker_owners *owners,
                                            .evicted = unit_evicted,
                                            .release = unit_release,
                                            .timeout = unit_timeout,
-                                           .rebound = unit_rebound,
-                                           .lead = leads_now,
+                                           .rebound = unit_ranges_changed,
+                                           .lead = is_leader,
                                            .ask_leader = ask_leader,
                                            .peers_changed = peers_changed,
                                            .rejoin = unit_rejoin,
                                            .stop = unit_splits_stop};
     owners->ways = &ways;
     owners->table = *table;
-    owners->given_up = check_left;
+    owners->given_up = leave_check;
     rt_list_init(&owners->splits);
     rt_timer_init(&owners->watch, owners->loop, unit_watch_fire, "broker.unit_watch");
-    owners->units_owner = (struct broker_units_owner){on_row, on_known};
+    owners->units_owner = (struct broker_units_owner){on_row, on_table_loaded};
     owners->table.units->owner = &owners->units_owner;
     owners->peers.is_extensible = true;
     owners->bounds.tells_first = true;  // the table may name this broker before
-    rt_timer_init(&owners->leaving, owners->loop, on_leaving, "broker.leaving");
+    rt_timer_init(&owners->leaving, owners->loop, on_leave_timeout, "broker.leaving");
 }
 
-void broker_owners_leave(struct broker_owners *owners, struct rt_task *left) {
+void broker_owners_leave(struct broker_owners *owners, struct rt_task *leave_complete) {
     struct owned *owned, *next;
     bool has_others = HASH_COUNT(owners->peers.cluster.members) > 1;
     if (!owners->ways || !owners->table.units->is_known || !has_others || !has_bundles(owners))
-        return rt_defer(owners->loop, left);
-    owners->left = left;
+        return rt_defer(owners->loop, leave_complete);
+    owners->left = leave_complete;
     owners->is_leaving = owners->peers.avoids_self = true;
     rt_timer_after(&owners->leaving, LEAVING_MS * RT_NS_PER_MS);
     HASH_ITER (hh, owners->items, owned, next) {
@@ -154,6 +154,6 @@ void broker_owners_leave(struct broker_owners *owners, struct rt_task *left) {
     }
 }
 
-bool broker_owners_transfer(const struct broker_owners *owners) {
+bool broker_owners_can_transfer(const struct broker_owners *owners) {
     return owners->ways != NULL;
 }

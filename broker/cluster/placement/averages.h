@@ -8,8 +8,8 @@
 void broker_load_averages_print(const struct broker_load_bundle *bundle, struct rt_buf *out);
 // Takes over the averages of a record if they have more samples than those of the bundle. Adds the
 // bundle to the cluster if it is not known. Does nothing if the record is invalid.
-void broker_load_averages_take(struct broker_load_cluster *cluster, const char *bundle,
-                               const json_t *record, uint64_t now_ns);
+void broker_load_averages_restore(struct broker_load_cluster *cluster, const char *bundle,
+                                  const json_t *record, uint64_t now_ns);
 // Prints the sums over the bundles of a broker.
 void broker_load_averages_sum(const struct broker_load_cluster *cluster,
                               const struct broker_load_member *member, struct rt_buf *out);

@@ -23,17 +23,17 @@ double broker_load_bytes(const struct broker_load_traffic *traffic) {
     return traffic->bytes_in + traffic->bytes_out;
 }
 
-static void mean_move(double *mean, double samples, double value) {
+static void mean_update(double *mean, double samples, double value) {
     *mean = ((samples - 1) * *mean + value) / samples;
 }
 
 void broker_load_mean_add(struct broker_load_mean *mean, unsigned samples_max,
                           const struct broker_load_traffic *traffic) {
     if (mean->samples < samples_max) mean->samples++;
-    mean_move(&mean->traffic.messages_in, mean->samples, traffic->messages_in);
-    mean_move(&mean->traffic.messages_out, mean->samples, traffic->messages_out);
-    mean_move(&mean->traffic.bytes_in, mean->samples, traffic->bytes_in);
-    mean_move(&mean->traffic.bytes_out, mean->samples, traffic->bytes_out);
+    mean_update(&mean->traffic.messages_in, mean->samples, traffic->messages_in);
+    mean_update(&mean->traffic.messages_out, mean->samples, traffic->messages_out);
+    mean_update(&mean->traffic.bytes_in, mean->samples, traffic->bytes_in);
+    mean_update(&mean->traffic.bytes_out, mean->samples, traffic->bytes_out);
 }
 
 double broker_load_bundle_rate(const struct broker_load_bundle *bundle) {
@@ -66,7 +66,8 @@ struct broker_load_member *broker_load_member_find(const struct broker_load_clus
     return member;
 }
 
-static struct broker_load_member *member_get(struct broker_load_cluster *cluster, const char *id) {
+static struct broker_load_member *member_ensure(struct broker_load_cluster *cluster,
+                                                const char *id) {
     struct broker_load_member *member = broker_load_member_find(cluster, id);
     if (member) return member;
     member = rt_alloc_zero(1, sizeof(*member) + strlen(id) + 1);
@@ -77,7 +78,7 @@ static struct broker_load_member *member_get(struct broker_load_cluster *cluster
 }
 
 void broker_load_cluster_join(struct broker_load_cluster *cluster, const char *id) {
-    (void)member_get(cluster, id);
+    (void)member_ensure(cluster, id);
 }
 
 static struct broker_load_bundle *bundle_find(const struct broker_load_cluster *cluster,
@@ -87,14 +88,14 @@ static struct broker_load_bundle *bundle_find(const struct broker_load_cluster *
     return bundle;
 }
 
-void broker_load_space_group(struct broker_load_space *space, const char *group) {
+void broker_load_space_set_group(struct broker_load_space *space, const char *group) {
     rt_free(space->group);
     space->group = group && *group ? rt_strdup(group) : NULL;
     space->is_group_read = true;
 }
 
-static struct broker_load_space *space_get(struct broker_load_cluster *cluster, const char *name,
-                                           size_t size) {
+static struct broker_load_space *namespace_ensure(struct broker_load_cluster *cluster,
+                                                  const char *name, size_t size) {
     struct broker_load_space *space = NULL;
     HASH_FIND(hh, cluster->spaces, name, size, space);
     if (space) return space;
@@ -105,7 +106,8 @@ static struct broker_load_space *space_get(struct broker_load_cluster *cluster, 
     return space;
 }
 
-static void space_leave(struct broker_load_cluster *cluster, struct broker_load_bundle *bundle) {
+static void namespace_leave(struct broker_load_cluster *cluster,
+                            struct broker_load_bundle *bundle) {
     struct broker_load_space *space = bundle->space;
     rt_list_remove(&bundle->sibling);
     if (!rt_list_is_empty(&space->bundles)) return;
@@ -122,14 +124,14 @@ struct broker_load_bundle *broker_load_bundle_get(struct broker_load_cluster *cl
     bundle = rt_alloc_zero(1, sizeof(*bundle) + strlen(name) + 1);
     memcpy(bundle->name, name, strlen(name));
     bundle->namespace_size = range ? (size_t)(range - name) : strlen(name);
-    bundle->space = space_get(cluster, name, bundle->namespace_size);
+    bundle->space = namespace_ensure(cluster, name, bundle->namespace_size);
     rt_list_push_back(&bundle->space->bundles, &bundle->sibling);
     HASH_ADD_STR(cluster->bundles, name, bundle);
     return bundle;
 }
 
 static void bundle_free(struct broker_load_cluster *cluster, struct broker_load_bundle *bundle) {
-    space_leave(cluster, bundle);
+    namespace_leave(cluster, bundle);
     HASH_DEL(cluster->bundles, bundle);
     rt_free(bundle);
 }
@@ -147,7 +149,7 @@ void broker_load_bundle_promise(struct broker_load_bundle *bundle, struct broker
     bundle->promised_ns = now_ns;
 }
 
-void broker_load_bundle_free(struct broker_load_bundle *bundle, uint64_t now_ns) {
+void broker_load_bundle_unassign(struct broker_load_bundle *bundle, uint64_t now_ns) {
     bundle->at = NULL;
     bundle->is_promised = false;
     bundle->free_since_ns = now_ns;
@@ -159,12 +161,12 @@ void broker_load_cluster_leave(struct broker_load_cluster *cluster, const char *
     struct broker_load_bundle *bundle, *next;
     if (!member) return;
     HASH_ITER (hh, cluster->bundles, bundle, next) {
-        if (bundle->at == member) broker_load_bundle_free(bundle, now_ns);
+        if (bundle->at == member) broker_load_bundle_unassign(bundle, now_ns);
         if (bundle->holder != member) continue;
         bundle->holder = NULL;
         bundle->moved_ns = 0;
     }
-    broker_load_restarts_note(cluster, member, now_ns);
+    broker_load_restarts_record(cluster, member, now_ns);
     HASH_DEL(cluster->members, member);
     rt_free(member);
 }
@@ -248,8 +250,8 @@ static void work_read(const json_t *object, struct broker_load_stats *stats) {
     }
 }
 
-static void stats_take(struct broker_load_cluster *cluster, struct broker_load_member *member,
-                       const json_t *all, uint64_t now_ns) {
+static void stats_apply(struct broker_load_cluster *cluster, struct broker_load_member *member,
+                        const json_t *all, uint64_t now_ns) {
     const char *name;
     const json_t *stats;
     json_object_foreach((json_t *)all, name, stats) {
@@ -276,7 +278,7 @@ void broker_load_usage_read(const json_t *report,
 
 void broker_load_cluster_report(struct broker_load_cluster *cluster, const char *id,
                                 const json_t *report, uint64_t now_ns) {
-    struct broker_load_member *member = member_get(cluster, id);
+    struct broker_load_member *member = member_ensure(cluster, id);
     const json_t *names = json_object_get(report, "bundles");
     struct broker_load_bundle *bundle, *next;
     broker_load_usage_read(report, member->usage);
@@ -296,10 +298,10 @@ void broker_load_cluster_report(struct broker_load_cluster *cluster, const char 
         bool is_seen = bundle->seen_by == member;
         bundle->seen_by = NULL;
         if (bundle->at != member || is_kept || is_seen) continue;
-        broker_load_bundle_free(bundle, now_ns);
+        broker_load_bundle_unassign(bundle, now_ns);
         bundle->was_given_up = true;
     }
-    stats_take(cluster, member, json_object_get(report, "lastStats"), now_ns);
+    stats_apply(cluster, member, json_object_get(report, "lastStats"), now_ns);
 }
 
 // WRITING REPORTS

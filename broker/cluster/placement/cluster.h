@@ -161,13 +161,14 @@ void broker_load_cluster_forget(struct broker_load_cluster *cluster, uint64_t be
 struct broker_load_member *broker_load_member_find(const struct broker_load_cluster *cluster,
                                                    const char *id);
 // Sets the anti-affinity group of a namespace. NULL or "": none.
-void broker_load_space_group(struct broker_load_space *space, const char *group);
+void broker_load_space_set_group(struct broker_load_space *space, const char *group);
 // Adds the bundle if it is not known.
 struct broker_load_bundle *broker_load_bundle_get(struct broker_load_cluster *cluster,
                                                   const char *name);
 void broker_load_bundle_promise(struct broker_load_bundle *bundle, struct broker_load_member *to,
                                 uint64_t now_ns);
-void broker_load_bundle_free(struct broker_load_bundle *bundle, uint64_t now_ns);  // has no broker
+void broker_load_bundle_unassign(struct broker_load_bundle *bundle,
+                                 uint64_t now_ns);  // has no broker
 // Messages per second that a bundle usually has. A bundle that was never reported counts as 100,
 // as in Pulsar, so that many new bundles do not gather on one broker.
 double broker_load_bundle_rate(const struct broker_load_bundle *bundle);

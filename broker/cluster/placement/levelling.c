@@ -89,8 +89,8 @@ static bool is_uneven(const struct levelling *self) {
     return is_gap(most, least, self->uneven);
 }
 
-static void help_count(struct levelling *self, const struct broker_load_member *from,
-                       const struct broker_load_member *to, double share) {
+static void benefit_add(struct levelling *self, const struct broker_load_member *from,
+                        const struct broker_load_member *to, double share) {
     if (!is_gap(from, to, self->uneven)) return;
     self->helped += share;
     self->is_urgent |= self->is_spreading && to->has.share < STARVED;
@@ -106,7 +106,7 @@ static const char *reason_of(const struct broker_load_plan *plan,
 
 // MOVES
 
-static struct broker_load_member *poorest(const struct broker_load_plan *plan) {
+static struct broker_load_member *least_loaded(const struct broker_load_plan *plan) {
     struct broker_load_member *best = NULL, *member = plan->cluster->members;
     for (; member; member = member->hh.next) {
         if (member->has.is_settled) continue;
@@ -124,8 +124,8 @@ static bool may_move(struct levelling *self, const struct broker_load_bundle *bu
 }
 
 // Returns the bundle whose move to this broker brings the shares nearest to each other.
-static struct broker_load_bundle *best_for(struct levelling *self, struct broker_load_member *to,
-                                           double least) {
+static struct broker_load_bundle *best_bundle_for(struct levelling *self,
+                                                  struct broker_load_member *to, double least) {
     const struct broker_load_plan *plan = self->plan;
     struct broker_load_bundle *best = NULL, *bundle = plan->cluster->bundles;
     double most = least;
@@ -146,14 +146,14 @@ static void moves_plan(struct levelling *self) {
     double average = self->brokers / HASH_COUNT(plan->cluster->bundles);
     double least = smaller(LEAST_GAIN, LEAST_GAP * average);
     struct broker_load_member *to;
-    while (plan->count < plan->count_max && (to = poorest(plan))) {
-        struct broker_load_bundle *bundle = best_for(self, to, least);
+    while (plan->count < plan->count_max && (to = least_loaded(plan))) {
+        struct broker_load_bundle *bundle = best_bundle_for(self, to, least);
         if (!bundle) {
             to->has.is_settled = true;
             continue;
         }
         broker_load_plan_add(plan, bundle, to, reason_of(plan, bundle->at, to));
-        help_count(self, bundle->at, to, bundle->share);
+        benefit_add(self, bundle->at, to, bundle->share);
         self->is_partial |= bundle->space->group || plan->count == plan->count_max;
         bundle->at->has.share -= bundle->share;
         to->has.share += bundle->share;
@@ -163,8 +163,9 @@ static void moves_plan(struct levelling *self) {
 // SPLITS narrow the gaps that the planned moves would leave.
 
 // Returns the bundle's broker after `moves`, which are no longer part of the plan.
-static struct broker_load_member *place_after(const struct broker_load_bundle *bundle,
-                                              const struct broker_load_move *moves, size_t count) {
+static struct broker_load_member *owner_after_moves(const struct broker_load_bundle *bundle,
+                                                    const struct broker_load_move *moves,
+                                                    size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (moves[i].bundle == bundle) return moves[i].to;
     }
@@ -185,8 +186,9 @@ static struct broker_load_member *recipient_of(struct levelling *self,
 }
 
 // How many more bundles the namespace may get.
-static size_t room_of(const struct broker_load_plan *plan, const struct broker_load_space *space) {
-    size_t count = broker_load_space_count(space);
+static size_t splits_left(const struct broker_load_plan *plan,
+                          const struct broker_load_space *space) {
+    size_t count = broker_load_space_bundle_count(space);
     size_t stored = plan->bundles_of ? plan->bundles_of(plan->context, space->name) : 0;
     if (stored > count) count = stored;
     for (size_t i = 0; i < plan->split_count; i++) {
@@ -208,13 +210,13 @@ static void split_plan(struct levelling *self, struct broker_load_bundle *bundle
                                             .least = WORTHWHILE / bundle->share,
                                             .most = PART_OF_GAP * gap / bundle->share};
     struct broker_load_split split = {.bundle = bundle};
-    size_t room = room_of(plan, bundle->space);
+    size_t room = splits_left(plan, bundle->space);
     self->is_hindered |= room < bundle->stats.cut_count;
     if (!broker_load_cuts_choose(&split, grain, room)) return;
     split.reason = reason_of(plan, from, to);
     plan->splits[plan->split_count++] = split;
     from->has.is_settled = true;
-    help_count(self, from, to, WORTHWHILE);
+    benefit_add(self, from, to, WORTHWHILE);
 }
 
 // Plans splits in place of the moves, because smaller bundles can be spread better.
@@ -230,7 +232,7 @@ static void splits_plan(struct levelling *self) {
         bool has_failed = bundle->split_ns &&
                           plan->now_ns - bundle->split_ns < RT_RETRY_RARE.first_ms * RT_NS_PER_MS;
         if (bundle->at && bundle->stats.cut_count && bundle->share > 2 * WORTHWHILE && !has_failed)
-            split_plan(self, bundle, place_after(bundle, plan->moves, move_count));
+            split_plan(self, bundle, owner_after_moves(bundle, plan->moves, move_count));
     }
     if (!plan->split_count) plan->count = move_count;
 }
@@ -244,7 +246,7 @@ static bool has_changed(const struct broker_load_member *member) {
 }
 
 // Returns whether the shares are calm. Call it before a plan changes them.
-static bool calm_follow(const struct levelling *self, struct broker_load_trend *trend) {
+static bool stability_update(const struct levelling *self, struct broker_load_trend *trend) {
     struct broker_load_member *member = self->plan->cluster->members;
     bool is_changed = false;
     if (self->is_spreading) trend->calm = 0;
@@ -258,7 +260,7 @@ static bool calm_follow(const struct levelling *self, struct broker_load_trend *
     return trend->calm == ROUNDS && trend->changed < ROUNDS;
 }
 
-void broker_load_level(struct broker_load_plan *plan, struct broker_load_trend *trend) {
+void broker_load_level_plan(struct broker_load_plan *plan, struct broker_load_trend *trend) {
     struct levelling self = {.plan = plan,
                              .brokers = HASH_COUNT(plan->cluster->members),
                              .uneven = trend->uneven == UNFINISHED ? EVEN : UNEVEN,
@@ -267,7 +269,7 @@ void broker_load_level(struct broker_load_plan *plan, struct broker_load_trend *
     bool is_calm = false;
     if (self.brokers >= 2 && plan->cluster->bundles) {
         shares_count(&self);
-        is_calm = calm_follow(&self, trend);
+        is_calm = stability_update(&self, trend);
         bool may_split = plan->settings->splits && self.work >= BUSY * self.brokers;
         if (is_uneven(&self)) moves_plan(&self);
         if (may_split) splits_plan(&self);

@@ -25,6 +25,6 @@ struct broker_load_trend {  // numbers of rounds in a row
 };
 
 // Updates `trend`, and `calm_share` of the brokers.
-void broker_load_level(struct broker_load_plan *plan, struct broker_load_trend *trend);
+void broker_load_level_plan(struct broker_load_plan *plan, struct broker_load_trend *trend);
 
 #endif

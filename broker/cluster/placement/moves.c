@@ -42,7 +42,7 @@ void broker_load_plan_add(struct broker_load_plan *plan, struct broker_load_bund
 }
 
 // Whether the namespace of the bundle is in a list of names with commas.
-static bool is_listed(const char *list, const struct broker_load_bundle *bundle) {
+static bool is_namespace_listed(const char *list, const struct broker_load_bundle *bundle) {
     while (list && *list) {
         list += strspn(list, ", ");
         size_t size = strcspn(list, ", ");
@@ -81,7 +81,7 @@ static bool is_movable(const struct broker_load_plan *plan,
                        const struct broker_load_bundle *bundle) {
     return bundle->at && bundle->is_reported && !bundle->is_promised && !bundle->is_planned &&
            !is_private(bundle) && !is_group_planned(plan, bundle) &&
-           !is_listed(plan->settings->excluded, bundle);
+           !is_namespace_listed(plan->settings->excluded, bundle);
 }
 
 bool broker_load_may_move(const struct broker_load_plan *plan,
@@ -92,9 +92,9 @@ bool broker_load_may_move(const struct broker_load_plan *plan,
 // Returns whether a recently moved bundle may move again, to a new or empty broker: only if a
 // broker has joined since the move, or once its effect was measured. A broker that is empty because
 // moves to it fail does not count.
-static bool hold_yields(const struct broker_load_plan *plan,
-                        const struct broker_load_bundle *bundle,
-                        const struct broker_load_member *to) {
+static bool may_override_hold(const struct broker_load_plan *plan,
+                              const struct broker_load_bundle *bundle,
+                              const struct broker_load_member *to) {
     bool is_waiting = to->has.is_empty && !to->retries;
     const bool has_failed = bundle->at != bundle->holder;
     return plan->settings->holds_yield &&
@@ -106,7 +106,8 @@ static bool hold_yields(const struct broker_load_plan *plan,
 bool broker_load_may_move_to(const struct broker_load_plan *plan,
                              const struct broker_load_bundle *bundle,
                              const struct broker_load_member *to) {
-    return (!is_held(plan, bundle) || hold_yields(plan, bundle, to)) && is_movable(plan, bundle);
+    return (!is_held(plan, bundle) || may_override_hold(plan, bundle, to)) &&
+           is_movable(plan, bundle);
 }
 
 // Whether a move leaves the namespaces of the bundle's anti-affinity group as well separated as

@@ -33,8 +33,8 @@ static uint64_t wait_ns(const struct broker_load_member *member) {
     return member->short_lives < LOOP_LIVES ? 0 : MINUTE_NS << (member->short_lives - LOOP_LIVES);
 }
 
-void broker_load_restarts_note(struct broker_load_cluster *cluster,
-                               const struct broker_load_member *member, uint64_t now_ns) {
+void broker_load_restarts_record(struct broker_load_cluster *cluster,
+                                 const struct broker_load_member *member, uint64_t now_ns) {
     if (member->started_ns && now_ns - member->started_ns >= wait_ns(member) + MINUTE_NS) return;
     struct broker_load_absent *absent = rt_alloc_zero(1, sizeof(*absent) + strlen(member->id) + 1);
     memcpy(absent->id, member->id, strlen(member->id));

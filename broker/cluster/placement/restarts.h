@@ -11,8 +11,8 @@
 void broker_load_restarts_recall(struct broker_load_cluster *cluster,
                                  struct broker_load_member *member);
 // Records a member's departure. Call it before the member is freed.
-void broker_load_restarts_note(struct broker_load_cluster *cluster,
-                               const struct broker_load_member *member, uint64_t now_ns);
+void broker_load_restarts_record(struct broker_load_cluster *cluster,
+                                 const struct broker_load_member *member, uint64_t now_ns);
 // Lets brokers join that have reported and waited long enough, and forgets long absent ones.
 void broker_load_restarts_tick(struct broker_load_cluster *cluster, uint64_t now_ns);
 void broker_load_restarts_fini(struct broker_load_cluster *cluster);

@@ -35,7 +35,8 @@ bool broker_load_rounds_tick(struct broker_load_rounds *rounds, struct broker_lo
     if (!leads) rounds->waits_until_ns = now_ns + ELECTED_MS * RT_NS_PER_MS;
     bool is_quick = rounds->goes_on || broker_load_is_spreading(joined_ns, now_ns);
     bool is_due = now_ns >= rounds->next_ns || (is_quick && now_ns >= rounds->quick_ns);
-    return is_due && now_ns >= rounds->waits_until_ns && !broker_load_splits_await(cluster, now_ns);
+    return is_due && now_ns >= rounds->waits_until_ns &&
+           !broker_load_splits_pending(cluster, now_ns);
 }
 
 void broker_load_rounds_begin(struct broker_load_rounds *rounds,
@@ -46,13 +47,13 @@ void broker_load_rounds_begin(struct broker_load_rounds *rounds,
     rounds->goes_on = false;
     if (rounds->is_quick) return;
     rounds->next_ns = now_ns + settings->shedding_ns;
-    broker_load_remember(cluster, settings);
+    broker_load_smooth_usage(cluster, settings);
 }
 
 void broker_load_rounds_plan(struct broker_load_rounds *rounds, struct broker_load_plan *plan) {
     broker_load_plan_begin(plan);
     if (!rounds->is_quick) broker_load_shed(plan);
     if (plan->count) return;
-    broker_load_level(plan, &rounds->trend);
+    broker_load_level_plan(plan, &rounds->trend);
     rounds->goes_on = plan->count || plan->split_count;
 }

@@ -52,8 +52,9 @@ bool broker_load_permits(const struct broker_load_rules *rules,
     return broker_isolation_fails_over(policy, primaries_count(rules, cluster, bundle, policy));
 }
 
-void broker_load_rules_isolate(struct broker_load_rules *rules, struct broker_load_cluster *cluster,
-                               struct broker_isolation *isolation) {
+void broker_load_rules_set_isolation(struct broker_load_rules *rules,
+                                     struct broker_load_cluster *cluster,
+                                     struct broker_isolation *isolation) {
     broker_isolation_free(rules->isolation);
     rules->isolation = isolation;
     rules->version++;

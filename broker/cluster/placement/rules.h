@@ -22,8 +22,9 @@ struct broker_load_rules {
 
 // Replaces the isolation policies and takes ownership of the new ones. Promises of bundles to
 // brokers that may not have them any more are forgotten.
-void broker_load_rules_isolate(struct broker_load_rules *rules, struct broker_load_cluster *cluster,
-                               struct broker_isolation *isolation);
+void broker_load_rules_set_isolation(struct broker_load_rules *rules,
+                                     struct broker_load_cluster *cluster,
+                                     struct broker_isolation *isolation);
 void broker_load_rules_fini(struct broker_load_rules *rules);
 
 bool broker_load_permits(const struct broker_load_rules *rules,

@@ -5,8 +5,8 @@
 #define MARGIN 0.05  // a broker is relieved to this much below the limit
 enum { RETRIES_MAX = 5 };
 
-void broker_load_remember(struct broker_load_cluster *cluster,
-                          const struct broker_load_settings *settings) {
+void broker_load_smooth_usage(struct broker_load_cluster *cluster,
+                              const struct broker_load_settings *settings) {
     for (struct broker_load_member *member = cluster->members; member; member = member->hh.next) {
         double usage = broker_load_usage(member, settings);
         member->remembered = member->is_remembered ? settings->history * member->remembered +
@@ -16,7 +16,7 @@ void broker_load_remember(struct broker_load_cluster *cluster,
     }
 }
 
-static double average(const struct broker_load_cluster *cluster) {
+static double average_usage(const struct broker_load_cluster *cluster) {
     double sum = 0;
     for (const struct broker_load_member *member = cluster->members; member;
          member = member->hh.next)
@@ -36,8 +36,8 @@ static double usage_of(const struct broker_load_bundle *bundle) {
 }
 
 // Returns the least used broker that may have the bundle and stays below the source.
-static struct broker_load_member *destination(const struct broker_load_plan *plan,
-                                              const struct broker_load_bundle *bundle) {
+static struct broker_load_member *destination_choose(const struct broker_load_plan *plan,
+                                                     const struct broker_load_bundle *bundle) {
     const struct broker_load_member *from = bundle->at;
     struct broker_load_member *best = NULL, *member = plan->cluster->members;
     double usage = usage_of(bundle);
@@ -50,14 +50,14 @@ static struct broker_load_member *destination(const struct broker_load_plan *pla
 }
 
 // Returns the bundle of a broker with the most traffic that can be moved, and its destination.
-static struct broker_load_bundle *largest(const struct broker_load_plan *plan,
-                                          const struct broker_load_member *from,
-                                          struct broker_load_member **to) {
+static struct broker_load_bundle *largest_movable(const struct broker_load_plan *plan,
+                                                  const struct broker_load_member *from,
+                                                  struct broker_load_member **to) {
     struct broker_load_bundle *best = NULL, *bundle = plan->cluster->bundles;
     for (; bundle; bundle = bundle->hh.next) {
         if (bundle->at != from || !broker_load_may_move(plan, bundle)) continue;
         if (best && bytes_of(bundle) <= bytes_of(best)) continue;
-        struct broker_load_member *found = destination(plan, bundle);
+        struct broker_load_member *found = destination_choose(plan, bundle);
         if (!found) continue;
         best = bundle;
         *to = found;
@@ -65,13 +65,14 @@ static struct broker_load_bundle *largest(const struct broker_load_plan *plan,
     return best;
 }
 
-static void relieve(struct broker_load_plan *plan, struct broker_load_member *from, double mean) {
+static void member_shed(struct broker_load_plan *plan, struct broker_load_member *from,
+                        double mean) {
     double limit = mean + plan->settings->threshold;
     double amount = broker_load_bytes(&from->traffic) * (from->remembered - limit + MARGIN);
     struct broker_load_member *to = NULL;
     if (from->remembered < limit || amount < plan->settings->bytes_min) return;
     while (amount > 0 && plan->count < plan->count_max) {
-        struct broker_load_bundle *bundle = largest(plan, from, &to);
+        struct broker_load_bundle *bundle = largest_movable(plan, from, &to);
         if (!bundle) return;
         double usage = usage_of(bundle);
         amount -= bytes_of(bundle);
@@ -86,10 +87,10 @@ static void relieve(struct broker_load_plan *plan, struct broker_load_member *fr
 
 void broker_load_shed(struct broker_load_plan *plan) {
     struct broker_load_member *member = plan->cluster->members;
-    double mean = average(plan->cluster);
+    double mean = average_usage(plan->cluster);
     for (; member; member = member->hh.next) member->planned = member->remembered;
     for (member = plan->cluster->members; member; member = member->hh.next)
-        relieve(plan, member, mean);
+        member_shed(plan, member, mean);
 }
 
 void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
@@ -104,8 +105,8 @@ void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
 // Undoes a failed move. A new broker may not be reachable yet, for example before its name
 // resolves. It then counts as joining a little later, so that the bundles can move to it again
 // within their grace period.
-void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from,
-                           struct broker_load_member *to, uint64_t now_ns) {
+void broker_load_move_failed(struct broker_load_bundle *bundle, struct broker_load_member *from,
+                             struct broker_load_member *to, uint64_t now_ns) {
     bundle->is_promised = false;
     bundle->at = from;
     if (!to || to->joined_ns > now_ns || to->retries == RETRIES_MAX) return;

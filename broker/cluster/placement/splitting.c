@@ -13,8 +13,9 @@
 // LIMITS OF A BUNDLE
 
 // Returns why the bundle has to be split; NULL: it is small enough. A single topic cannot be split.
-static const char *reason_of(const struct broker_load_bundle *bundle,
-                             const struct broker_load_settings *settings, struct rt_arena *arena) {
+static const char *split_reason_of(const struct broker_load_bundle *bundle,
+                                   const struct broker_load_settings *settings,
+                                   struct rt_arena *arena) {
     const struct broker_load_stats *stats = &bundle->stats;
     uint64_t sessions = stats->producers + stats->consumers;
     double rate = broker_load_messages(&bundle->usual.traffic);
@@ -29,7 +30,7 @@ static const char *reason_of(const struct broker_load_bundle *bundle,
     return NULL;
 }
 
-size_t broker_load_space_count(const struct broker_load_space *space) {
+size_t broker_load_space_bundle_count(const struct broker_load_space *space) {
     size_t count = 0;
     rt_list_each (node, &space->bundles)
         count += rt_container_of(node, struct broker_load_bundle, sibling)->at != NULL;
@@ -45,11 +46,12 @@ size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
          bundle = bundle->hh.next) {
         bool is_recent = bundle->split_ns && now_ns - bundle->split_ns < TIMEOUT_NS;
         bool is_known = bundle->at && bundle->is_reported && !bundle->is_promised && !is_recent;
-        const char *reason = is_known ? reason_of(bundle, settings, arena) : NULL;
+        const char *reason = is_known ? split_reason_of(bundle, settings, arena) : NULL;
         for (size_t i = 0; i < count && reason; i++) {
             if (splits[i].bundle->space == bundle->space) reason = NULL;
         }
-        if (!reason || broker_load_space_count(bundle->space) >= settings->namespace_bundles_max)
+        if (!reason ||
+            broker_load_space_bundle_count(bundle->space) >= settings->namespace_bundles_max)
             continue;
         splits[count++] = (struct broker_load_split){.bundle = bundle, .reason = reason};
     }
@@ -86,8 +88,9 @@ bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load
 
 // Adds one of the new bundles of a split. The topics stay open, so its weight counts as settled
 // with its first measurement, or when that of the whole bundle would have.
-static void part_expect(struct broker_load_cluster *cluster, const struct broker_load_bundle *whole,
-                        const uint32_t range[2], double width, double fraction, uint64_t now_ns) {
+static void child_bundle_expect(struct broker_load_cluster *cluster,
+                                const struct broker_load_bundle *whole, const uint32_t range[2],
+                                double width, double fraction, uint64_t now_ns) {
     struct rt_arena arena = {0};
     struct broker_load_bundle *part =
         broker_load_bundle_get(cluster, rt_arena_print(&arena, "%s/0x%08" PRIx32 "_0x%08" PRIx32,
@@ -119,19 +122,19 @@ void broker_load_split_begin(struct broker_load_cluster *cluster,
     for (unsigned i = 0; i <= count; i++) {
         const uint32_t range[2] = {i ? cuts[i - 1].at : low, i < count ? cuts[i].at : high};
         double begin = i ? (double)cuts[i - 1].below : 0;
-        part_expect(cluster, whole, range, (double)(range[1] - range[0]) / (high - low),
-                    below_of(cuts, count, i) - begin, now_ns);
+        child_bundle_expect(cluster, whole, range, (double)(range[1] - range[0]) / (high - low),
+                            below_of(cuts, count, i) - begin, now_ns);
     }
 }
 
-bool broker_load_splits_await(struct broker_load_cluster *cluster, uint64_t now_ns) {
+bool broker_load_splits_pending(struct broker_load_cluster *cluster, uint64_t now_ns) {
     bool waits = false;
     for (struct broker_load_bundle *bundle = cluster->bundles; bundle; bundle = bundle->hh.next) {
         if (!bundle->at) continue;
         bool is_overdue = bundle->is_expected && now_ns - bundle->promised_ns >= AWAITED_NS;
         if (is_overdue) {
             bundle->is_expected = false;
-            broker_load_bundle_free(bundle, now_ns);
+            broker_load_bundle_unassign(bundle, now_ns);
         }
         waits |=
             bundle->is_expected || (bundle->split_ns && now_ns - bundle->split_ns < AWAITED_NS);

@@ -23,7 +23,7 @@ size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
                                size_t count_max);
 
 // The number of bundles of a namespace that have a broker.
-size_t broker_load_space_count(const struct broker_load_space *space);
+size_t broker_load_space_bundle_count(const struct broker_load_space *space);
 
 struct broker_load_grain {  // fractions of the bundle's work
     double wanted;          // of each part; a single topic may have more
@@ -38,6 +38,6 @@ bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load
 void broker_load_split_begin(struct broker_load_cluster *cluster,
                              const struct broker_load_split *split, uint64_t now_ns);
 // Returns whether a split has begun that the reports do not show yet. Gives up after 15 s.
-bool broker_load_splits_await(struct broker_load_cluster *cluster, uint64_t now_ns);
+bool broker_load_splits_pending(struct broker_load_cluster *cluster, uint64_t now_ns);
 
 #endif

@@ -24,22 +24,22 @@ static struct broker_units *units_of(struct topic_reader_owner *owner) {
 }
 
 static void on_began(struct topic_reader_owner *owner) {
-    broker_units_begin(units_of(owner));
+    broker_units_reload_begin(units_of(owner));
 }
 
-static void on_taken(struct topic_reader_owner *owner, const char *key, struct rt_bytes value) {
-    broker_units_take(units_of(owner), key, value);
+static void on_message(struct topic_reader_owner *owner, const char *key, struct rt_bytes value) {
+    broker_units_apply(units_of(owner), key, value);
 }
 
 static void on_caught_up(struct topic_reader_owner *owner) {
-    broker_units_end(units_of(owner));
+    broker_units_reload_end(units_of(owner));
 }
 
 struct broker_unit_channel *broker_unit_channel_open(struct client *client,
                                                      struct broker_units *units) {
     struct broker_unit_channel *channel = RT_NEW(struct broker_unit_channel);
     channel->log.append = append;
-    channel->owner = (struct topic_reader_owner){on_began, on_taken, on_caught_up};
+    channel->owner = (struct topic_reader_owner){on_began, on_message, on_caught_up};
     channel->units = units;
     units->log = &channel->log;
     channel->writer = topic_writer_open(units->loop, client, BROKER_CHANGES_TOPIC);

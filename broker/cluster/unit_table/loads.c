@@ -14,7 +14,7 @@ static const char *const traffic[] = {"msgThroughputIn", "msgThroughputOut", "ms
                                       "msgRateOut", BROKER_LOAD_PINNED_FIELD};
 enum { TRAFFIC = sizeof(traffic) / sizeof(traffic[0]) };
 
-static void copy(json_t *to, const json_t *from, const char *const *names, size_t count) {
+static void members_copy(json_t *to, const json_t *from, const char *const *names, size_t count) {
     for (size_t i = 0; i < count; i++) {
         json_t *value = json_object_get(from, names[i]);
         if (value) json_object_set(to, names[i], value);
@@ -29,8 +29,8 @@ json_t *broker_unit_load_of(const json_t *report, double smoothed, json_int_t no
                              json_object_get(report, "numTopics"), "maxResourceUsage", smoothed,
                              "weightedMaxEMA", smoothed, "msgThroughputEMA",
                              broker_load_bytes(&sum), "updatedAt", now_ms, "reportedAt", now_ms);
-    copy(load, report, broker_load_resources, BROKER_LOAD_RESOURCES);
-    copy(load, report, traffic, TRAFFIC);
+    members_copy(load, report, broker_load_resources, BROKER_LOAD_RESOURCES);
+    members_copy(load, report, traffic, TRAFFIC);
     return load;
 }
 
@@ -48,8 +48,8 @@ json_t *broker_unit_report_of(const json_t *load, const json_t *top) {
     json_t *report =
         json_pack("{s:O*, s:O*, s:o}", "numTopics", json_object_get(load, "topics"), "lastUpdate",
                   json_object_get(load, "updatedAt"), "lastStats", stats);
-    copy(report, load, broker_load_resources, BROKER_LOAD_RESOURCES);
-    copy(report, load, traffic, TRAFFIC);
+    members_copy(report, load, broker_load_resources, BROKER_LOAD_RESOURCES);
+    members_copy(report, load, traffic, TRAFFIC);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *item = json_array_get(list, i);
         const char *name = json_string_value(json_object_get(item, "bundleName"));
@@ -86,7 +86,7 @@ static void on_began(struct topic_reader_owner *owner) {
     (void)owner;
 }
 
-static void on_taken(struct topic_reader_owner *owner, const char *key, struct rt_bytes value) {
+static void on_message(struct topic_reader_owner *owner, const char *key, struct rt_bytes value) {
     struct feed *feed = rt_container_of(owner, struct feed, owner);
     struct broker_unit_loads *loads = feed->loads;
     json_t *message = NULL;
@@ -113,7 +113,7 @@ struct broker_unit_loads *broker_unit_loads_open(struct rt_loop *loop, struct cl
         struct feed *feed = &loads->feeds[i];
         feed->loads = loads;
         feed->last = json_object();
-        feed->owner = (struct topic_reader_owner){on_began, on_taken, on_began};
+        feed->owner = (struct topic_reader_owner){on_began, on_message, on_began};
         feed->writer = topic_writer_open(loop, client, topics[i]);
         feed->reader = topic_reader_open(loop, client, topics[i], &feed->owner);
     }

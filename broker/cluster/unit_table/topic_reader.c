@@ -22,7 +22,7 @@ struct topic_reader {
 };
 
 // Returns whether the topic is persistent. Otherwise it has no earlier messages to read.
-static bool is_stored(const struct topic_reader *reader) {
+static bool is_persistent(const struct topic_reader *reader) {
     return rt_bytes_starts_with(rt_bytes_of(reader->topic), RT_BYTES_LITERAL("persistent:"));
 }
 
@@ -59,9 +59,9 @@ static void fail(struct topic_reader *reader, const char *why) {
 
 // READING
 
-static void go_on(struct topic_reader *reader);
+static void read_continue(struct topic_reader *reader);
 
-static void on_more(struct client_more *more, client_result result, bool has_more) {
+static void on_has_more(struct client_more *more, client_result result, bool has_more) {
     struct topic_reader *reader = rt_container_of(more, struct topic_reader, more);
     reader->is_asking = false;
     if (reader->is_ending) return;
@@ -69,12 +69,12 @@ static void on_more(struct client_more *more, client_result result, bool has_mor
     reader->has_failed = false;
     reader->awaits_message = has_more;
     reader->is_caught_up = !has_more;
-    if (has_more) return go_on(reader);
+    if (has_more) return read_continue(reader);
     reader->owner->caught_up(reader->owner);
 }
 
 // Takes all messages that have arrived. Until all was read, then asks whether there are more.
-static void go_on(struct topic_reader *reader) {
+static void read_continue(struct topic_reader *reader) {
     const struct client_message *message;
     while (reader->is_open && (message = client_consumer_take(reader->consumer))) {
         struct rt_bytes value = message->is_null ? RT_BYTES(NULL, 0) : message->data;
@@ -88,12 +88,12 @@ static void go_on(struct topic_reader *reader) {
     if (!reader->is_open || reader->is_caught_up || reader->is_asking || reader->awaits_message)
         return;
     reader->is_asking = true;
-    reader->more.done = on_more;
+    reader->more.done = on_has_more;
     client_consumer_has_more(reader->consumer, &reader->more);
 }
 
 static void on_arrived(struct client_consumer_owner *owner) {
-    go_on(rt_container_of(owner, struct topic_reader, consumer_owner));
+    read_continue(rt_container_of(owner, struct topic_reader, consumer_owner));
 }
 
 static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
@@ -101,11 +101,11 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
     if (reader->is_ending) return;
     if (result) return fail(reader, why);
     reader->is_open = true;
-    reader->is_caught_up = !is_stored(reader);
+    reader->is_caught_up = !is_persistent(reader);
     reader->awaits_message = false;
     reader->owner->began(reader->owner);
     if (reader->is_caught_up) reader->owner->caught_up(reader->owner);
-    go_on(reader);
+    read_continue(reader);
 }
 
 static void on_lost(struct client_consumer_owner *owner, client_result result, const char *why) {
@@ -123,7 +123,7 @@ static void consumer_open(struct rt_timer *timer) {
                                                     .topic_count = 1,
                                                     .start = CLIENT_EARLIEST,
                                                     .start_inclusive = true,
-                                                    .read_compacted = is_stored(reader)};
+                                                    .read_compacted = is_persistent(reader)};
     reader->consumer = client_consumer_open(reader->client, &options, &reader->consumer_owner);
 }
 

@@ -87,7 +87,7 @@ void topic_writer_send(struct topic_writer *writer, const char *key, struct rt_b
     outbox_send(writer);
 }
 
-static void on_room(struct client_producer_owner *owner) {
+static void on_capacity(struct client_producer_owner *owner) {
     outbox_send(rt_container_of(owner, struct topic_writer, owner));
 }
 
@@ -145,8 +145,8 @@ struct topic_writer *topic_writer_open(struct rt_loop *loop, struct client *clie
     writer->loop = loop;
     writer->client = client;
     writer->topic = topic;
-    writer->owner =
-        (struct client_producer_owner){.opened = on_opened, .has_room = on_room, .ended = on_lost};
+    writer->owner = (struct client_producer_owner){
+        .opened = on_opened, .has_room = on_capacity, .ended = on_lost};
     rt_timer_init(&writer->retry, loop, producer_open, "broker.topic_writer");
     producer_open(&writer->retry);
     return writer;

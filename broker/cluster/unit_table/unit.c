@@ -59,7 +59,7 @@ static bool is_same(const char *a, const char *b) {
 }
 
 // Whether the brokers of a legal transition fit to those of the row before.
-static bool fits(const struct broker_unit *from, const struct broker_unit *to) {
+static bool brokers_fit(const struct broker_unit *from, const struct broker_unit *to) {
     if (from->state == BROKER_UNIT_INIT || from->state == BROKER_UNIT_DELETED) return true;
     if (from->state == BROKER_UNIT_FREE)
         return to->state != BROKER_UNIT_ASSIGNING || (to->to && !to->from);
@@ -70,7 +70,7 @@ static bool fits(const struct broker_unit *from, const struct broker_unit *to) {
     return to->state == BROKER_UNIT_SPLITTING ? !to->to : !is_same(from->to, to->to);
 }
 
-bool broker_unit_follows(const struct broker_unit *former, const struct broker_unit *next) {
+bool broker_unit_may_follow(const struct broker_unit *former, const struct broker_unit *next) {
     static const struct broker_unit none = {0};
     if (!next) return true;
     if (former && !(former->version == INT64_MAX && next->version == INT64_MIN)) {
@@ -79,7 +79,7 @@ bool broker_unit_follows(const struct broker_unit *former, const struct broker_u
     }
     if (next->is_forced) return true;
     if (!former) former = &none;
-    return is_transition(former->state, next->state) && fits(former, next);
+    return is_transition(former->state, next->state) && brokers_fit(former, next);
 }
 
 const char *broker_unit_owner(const struct broker_unit *unit) {

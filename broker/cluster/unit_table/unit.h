@@ -37,7 +37,7 @@ void broker_unit_print(const struct broker_unit *unit, struct rt_buf *text);
 
 // Returns whether the row `next` replaces `former`. `former` is NULL if there is none, and `next`
 // is NULL for a removal.
-bool broker_unit_follows(const struct broker_unit *former, const struct broker_unit *next);
+bool broker_unit_may_follow(const struct broker_unit *former, const struct broker_unit *next);
 
 // Returns the broker that serves the bundle or is about to; NULL: none.
 const char *broker_unit_owner(const struct broker_unit *unit);

@@ -70,7 +70,8 @@ static void row_set(struct broker_unit_row **rows, const char *name, json_t *rec
     row->strikes = 0;
 }
 
-bool broker_unit_rows_take(struct broker_unit_row **rows, const char *name, struct rt_bytes value) {
+bool broker_unit_rows_apply(struct broker_unit_row **rows, const char *name,
+                            struct rt_bytes value) {
     struct broker_unit_row *present = row_find(*rows, name);
     struct broker_unit unit;
     json_t *record = NULL;
@@ -81,7 +82,7 @@ bool broker_unit_rows_take(struct broker_unit_row **rows, const char *name, stru
     rt_err err = rt_json_parse(value, &record, NULL);
     if (!err) err = broker_unit_read(record, &unit);
     if (err) rt_log_warn("broker", "a damaged row of the load manager is ignored name=%s", name);
-    if (!err && broker_unit_follows(present ? &present->unit : NULL, &unit)) {
+    if (!err && broker_unit_may_follow(present ? &present->unit : NULL, &unit)) {
         row_set(rows, name, record, &unit);
         return true;
     }
@@ -89,15 +90,15 @@ bool broker_unit_rows_take(struct broker_unit_row **rows, const char *name, stru
     return false;
 }
 
-void broker_units_begin(struct broker_units *units) {
+void broker_units_reload_begin(struct broker_units *units) {
     broker_unit_rows_free(&units->reading);
     units->is_reading = true;
 }
 
-void broker_units_take(struct broker_units *units, const char *name, struct rt_bytes value) {
+void broker_units_apply(struct broker_units *units, const char *name, struct rt_bytes value) {
     if (units->is_reading)
-        (void)broker_unit_rows_take(&units->reading, name, value);
-    else if (broker_unit_rows_take(&units->rows, name, value))
+        (void)broker_unit_rows_apply(&units->reading, name, value);
+    else if (broker_unit_rows_apply(&units->rows, name, value))
         units->owner->changed(units->owner, name, broker_units_find(units, name));
 }
 
@@ -105,7 +106,7 @@ static bool is_same(const struct broker_unit_row *a, const struct broker_unit_ro
     return a && b && a->unit.version == b->unit.version && a->unit.state == b->unit.state;
 }
 
-void broker_units_end(struct broker_units *units) {
+void broker_units_reload_end(struct broker_units *units) {
     struct broker_unit_row *former = units->rows, *row, *next;
     if (!units->is_reading) return;
     units->rows = units->reading;

@@ -1,6 +1,6 @@
 // The ownership table of Pulsar's extensible load manager: one row for each bundle that any broker
 // has. New rows are written to a log that all brokers read. A row counts when it was read back and
-// accepted (broker_unit_follows), so all brokers have the same table.
+// accepted (broker_unit_may_follow), so all brokers have the same table.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_CLUSTER_UNIT_TABLE_UNITS_H
@@ -47,19 +47,20 @@ struct broker_units {
 
 void broker_units_init(struct broker_units *units, struct rt_loop *loop);
 void broker_units_fini(struct broker_units *units);
-// Returns NULL if there is no row. Valid until the next call of broker_units_take.
+// Returns NULL if there is no row. Valid until the next call of broker_units_apply.
 const struct broker_unit *broker_units_find(const struct broker_units *units, const char *name);
 // Writes a row with the next version. Sets `version` and `at_ms`.
 void broker_units_put(struct broker_units *units, const char *name, struct broker_unit *unit);
 void broker_units_remove(struct broker_units *units, const char *name);
 
 // Applies a row to a bare table of rows. Returns false if the row is not accepted.
-bool broker_unit_rows_take(struct broker_unit_row **rows, const char *name, struct rt_bytes value);
+bool broker_unit_rows_apply(struct broker_unit_row **rows, const char *name, struct rt_bytes value);
 void broker_unit_rows_free(struct broker_unit_row **rows);
 
 // FOR THE LOG
-void broker_units_begin(struct broker_units *units);  // the log is read from its beginning
-void broker_units_take(struct broker_units *units, const char *name, struct rt_bytes value);
-void broker_units_end(struct broker_units *units);  // all was read that was there at the beginning
+void broker_units_reload_begin(struct broker_units *units);  // the log is read from its beginning
+void broker_units_apply(struct broker_units *units, const char *name, struct rt_bytes value);
+void broker_units_reload_end(
+    struct broker_units *units);  // all was read that was there at the beginning
 
 #endif

@@ -48,14 +48,14 @@ static uint64_t wall_ms(const struct txn_coordinator *self) {
 
 // REQUESTS
 
-static void request_run(struct rt_task *task) {
+static void request_callback(struct rt_task *task) {
     struct txn_request *request = rt_container_of(task, struct txn_request, task);
     request->done(request, request->result);
 }
 
 void txn_request_end(struct rt_loop *loop, struct txn_request *request, enum txn_result result) {
     request->result = result;
-    rt_task_init(&request->task, request_run, "broker.txn_request");
+    rt_task_init(&request->task, request_callback, "broker.txn_request");
     rt_defer(loop, &request->task);
 }
 
@@ -133,7 +133,7 @@ static void on_final_stored(struct txn_append *append) {
     (void)append;  // txn_finish has done everything
 }
 
-static void run_finish(struct txn_run *run) {
+static void final_status_store(struct txn_run *run) {
     bool commits = run->txn->status == TXN_COMMITTING;
     struct txn_record record = {.kind = TXN_RECORD_UPDATE,
                                 .sequence = run->txn->sequence,
@@ -145,18 +145,18 @@ static void run_finish(struct txn_run *run) {
         rt_timer_retry(&run->timer, RT_RETRY_NORMAL);
 }
 
-static void on_told(struct txn_notice *notice) {
+static void on_notified(struct txn_notice *notice) {
     struct txn_run *run = rt_container_of(notice, struct run_notice, base)->run;
-    if (--run->left == 0) run_finish(run);
+    if (--run->left == 0) final_status_store(run);
 }
 
 // Called when the record COMMITTING or ABORTING is stored. Tells the participants the outcome.
-static void run_tell(struct txn_run *run) {
+static void run_notify(struct txn_run *run) {
     const struct txn_coordinator *self = run->owner;
     struct txn_participant *participant, *next;
     size_t count = HASH_COUNT(run->txn->participants), i = 0;
     rt_timer_cancel(&run->timer);
-    if (!count) return run_finish(run);
+    if (!count) return final_status_store(run);
     run->notices = rt_alloc_zero(count, sizeof(*run->notices));
     run->notice_count = run->left = count;
     HASH_ITER (hh, run->txn->participants, participant, next) {
@@ -168,19 +168,19 @@ static void run_tell(struct txn_run *run) {
                                            .commits = run->txn->status == TXN_COMMITTING,
                                            .topic = participant->topic,
                                            .subscription = participant->subscription,
-                                           .done = on_told};
+                                           .done = on_notified};
     }
     for (i = 0; i < count; i++)
-        txn_participants_tell(self->options.participants, &run->notices[i].base);
+        txn_participants_notify(self->options.participants, &run->notices[i].base);
 }
 
 static void on_target_stored(struct txn_append *append) {
     const struct change *change = rt_container_of(append, const struct change, append);
-    run_tell(txn_table_find(&change->owner->table, change->sequence)->run);
+    run_notify(txn_table_find(&change->owner->table, change->sequence)->run);
 }
 
 // Begins to commit or abort the transaction. Returns false if the record cannot be stored now.
-static bool run_end(struct txn_run *run, enum txn_status target) {
+static bool end_status_store(struct txn_run *run, enum txn_status target) {
     struct txn_record record = {.kind = TXN_RECORD_UPDATE,
                                 .sequence = run->txn->sequence,
                                 .expected_status = TXN_OPEN,
@@ -194,9 +194,9 @@ static bool run_end(struct txn_run *run, enum txn_status target) {
 
 static void run_fire(struct rt_timer *timer) {
     struct txn_run *run = rt_container_of(timer, struct txn_run, timer);
-    if (run->txn->status != TXN_OPEN) return run_finish(run);
+    if (run->txn->status != TXN_OPEN) return final_status_store(run);
     if (run->target) return;
-    if (!run_end(run, TXN_ABORTING)) return rt_timer_retry(timer, RT_RETRY_NORMAL);
+    if (!end_status_store(run, TXN_ABORTING)) return rt_timer_retry(timer, RT_RETRY_NORMAL);
     if (!run->must_abort) run->owner->counts.timed_out++;
 }
 
@@ -267,7 +267,7 @@ static uint64_t joining_count(const struct txn *txn, const struct txn_request *r
     return count;
 }
 
-static bool has_room(const struct txn_run *run, uint64_t participants, uint64_t bytes) {
+static bool is_within_limits(const struct txn_run *run, uint64_t participants, uint64_t bytes) {
     const struct txn_limits *limits = &run->owner->options.limits;
     uint64_t used = run->role ? run->role->bytes : run->bytes;
     return !exceeds(run->joined + participants, (uint64_t)limits->participants) &&
@@ -318,7 +318,7 @@ static void on_opened(struct txn_log *log, rt_err err, const char *why) {
         if (txn->status == TXN_OPEN)
             timeout_start(txn->run);
         else
-            run_tell(txn->run);
+            run_notify(txn->run);
     }
     rt_timer_after(&self->trimming, TRIM_MS * RT_NS_PER_MS);
     self->events->ready(self);
@@ -347,7 +347,7 @@ static void on_begun(struct txn_append *append) {
     change_answer(change, TXN_DONE);
 }
 
-static void begin(struct txn_coordinator *self, struct txn_request *request) {
+static void begin_handle(struct txn_coordinator *self, struct txn_request *request) {
     enum txn_result refusal = begin_check(self, request);
     if (refusal) return request_end(self, request, refusal);
     struct txn_record record = {.kind = TXN_RECORD_NEW,
@@ -379,7 +379,7 @@ static bool is_late(const struct txn_coordinator *self, const struct txn_request
 // Returns the first held request whose client still waits, and fails the earlier ones. A client
 // that has given up would not end its transaction, which would keep other clients from beginning
 // one until the timeout.
-static struct txn_request *held_first(struct txn_coordinator *self) {
+static struct txn_request *held_first_timely(struct txn_coordinator *self) {
     while (!rt_list_is_empty(&self->held)) {
         struct txn_request *request = rt_container_of(self->held.next, struct txn_request, link);
         if (!is_late(self, request)) return request;
@@ -392,14 +392,14 @@ static struct txn_request *held_first(struct txn_coordinator *self) {
 // Begins the transactions that wait because of the limit. Called when a transaction has ended.
 static void held_begin(struct txn_coordinator *self) {
     struct txn_request *request;
-    while (!is_full(self) && (request = held_first(self)) != NULL) {
+    while (!is_full(self) && (request = held_first_timely(self)) != NULL) {
         rt_list_remove(&request->link);
-        begin(self, request);
+        begin_handle(self, request);
     }
 }
 
-static void hold(struct txn_coordinator *self, struct txn_request *request) {
-    (void)held_first(self);  // frees those of clients that have given up
+static void request_hold(struct txn_coordinator *self, struct txn_request *request) {
+    (void)held_first_timely(self);  // frees those of clients that have given up
     request->began_ns = rt_loop_now(self->options.context->loop);
     rt_list_push_back(&self->held, &request->link);
 }
@@ -412,7 +412,8 @@ static void on_joined(struct txn_append *append) {
     change_answer(rt_container_of(append, const struct change, append), TXN_DONE);
 }
 
-static void join(struct txn_coordinator *self, struct txn_run *run, struct txn_request *request) {
+static void join_handle(struct txn_coordinator *self, struct txn_run *run,
+                        struct txn_request *request) {
     struct txn_record record = {.kind = request->partition_count ? TXN_RECORD_ADD_PARTITION
                                                                  : TXN_RECORD_ADD_SUBSCRIPTION,
                                 .sequence = request->sequence,
@@ -423,18 +424,19 @@ static void join(struct txn_coordinator *self, struct txn_run *run, struct txn_r
     if (run->target || run->must_abort) return request_end(self, request, TXN_WRONG_STATUS);
     uint64_t bytes, count = joining_count(run->txn, request, &bytes);
     if (!count) return request_end(self, request, TXN_DONE);
-    if (is_limited(request) && !has_room(run, count, bytes))
+    if (is_limited(request) && !is_within_limits(run, count, bytes))
         return request_end(self, request, TXN_TOO_MANY_PARTICIPANTS);
     if (!change_store(self, &record, request, on_joined))
         return request_end(self, request, TXN_NO_COORDINATOR);
     run_charge(run, count, bytes);
 }
 
-static void end(struct txn_coordinator *self, struct txn_run *run, struct txn_request *request) {
+static void end_handle(struct txn_coordinator *self, struct txn_run *run,
+                       struct txn_request *request) {
     enum txn_status target = request->commits ? TXN_COMMITTING : TXN_ABORTING;
     if (run->must_abort && request->commits) return request_end(self, request, TXN_WRONG_STATUS);
     if (run->target && run->target != target) return request_end(self, request, TXN_WRONG_STATUS);
-    if (!run->target && !run_end(run, target))
+    if (!run->target && !end_status_store(run, target))
         return request_end(self, request, TXN_NO_COORDINATOR);
     request->began_ns = rt_loop_now(self->options.context->loop);
     rt_list_push_back(&run->waiters, &request->link);
@@ -443,8 +445,8 @@ static void end(struct txn_coordinator *self, struct txn_run *run, struct txn_re
 // Returns the reply to END_TXN for a transaction that has ended. A client retries if the first
 // reply was lost. If it still has the same connection, that reply was not lost: then this is a
 // second attempt to end the transaction, which gets Pulsar's reply.
-static enum txn_result repeated_end(const struct txn_coordinator *self,
-                                    const struct txn_request *request) {
+static enum txn_result repeated_end_result(const struct txn_coordinator *self,
+                                           const struct txn_request *request) {
     const struct txn_outcome *outcome = txn_table_outcome(&self->table, request->sequence);
     enum txn_status wanted = request->commits ? TXN_COMMITTED : TXN_ABORTED;
     bool is_same = request->kind == TXN_END && outcome && outcome->status == wanted;
@@ -469,26 +471,26 @@ void txn_coordinator_ask(struct txn_coordinator *self, struct txn_request *reque
     rt_list_init(&request->link);
     if (self->state != TXN_COORDINATOR_READY) return request_end(self, request, TXN_NO_COORDINATOR);
     if (request->kind == TXN_BEGIN) {
-        if (!is_full(self)) return begin(self, request);
-        return hold(self, request);
+        if (!is_full(self)) return begin_handle(self, request);
+        return request_hold(self, request);
     }
     const struct txn *txn = txn_table_find(&self->table, request->sequence);
     if (!txn && !txn_table_outcome(&self->table, request->sequence))
         return absence_prove(self, request);
-    if (!txn) return request_end(self, request, repeated_end(self, request));
+    if (!txn) return request_end(self, request, repeated_end_result(self, request));
     if (!may_use(request, txn->owner)) return request_end(self, request, TXN_UNKNOWN);
     if (request->kind == TXN_JOIN)
-        join(self, txn->run, request);
+        join_handle(self, txn->run, request);
     else
-        end(self, txn->run, request);
+        end_handle(self, txn->run, request);
 }
 
-const char *txn_coordinator_trouble(const struct txn *txn,
-                                    const struct txn_participant **participant) {
+const char *txn_coordinator_last_error(const struct txn *txn,
+                                       const struct txn_participant **participant) {
     size_t i = 0;
     for (*participant = txn->participants; *participant && i < txn->run->notice_count;
          *participant = (*participant)->hh.next) {
-        const char *trouble = txn_notice_trouble(&txn->run->notices[i++].base);
+        const char *trouble = txn_notice_last_error(&txn->run->notices[i++].base);
         if (trouble) return trouble;
     }
     return NULL;

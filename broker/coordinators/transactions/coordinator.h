@@ -118,7 +118,7 @@ void txn_coordinator_close(struct txn_coordinator *self, struct rt_task *closed)
 
 // Returns why a participant has not confirmed the transaction's end, and sets `participant` to it.
 // Returns NULL if all have confirmed, or it was not asked yet.
-const char *txn_coordinator_trouble(const struct txn *txn,
-                                    const struct txn_participant **participant);
+const char *txn_coordinator_last_error(const struct txn *txn,
+                                       const struct txn_participant **participant);
 
 #endif

@@ -30,17 +30,17 @@ static void maybe_closed(struct txn_coordinators *self);
 
 // EVICTIONS
 
-static bool is_in(const struct txn_eviction *eviction, uint64_t id) {
+static bool is_in_eviction(const struct txn_eviction *eviction, uint64_t id) {
     struct txn_assigned assigned;
     txn_assigned_topic(id, &assigned);
     return rt_bytes_equal(eviction->space, rt_bytes_of(TXN_ASSIGNMENT_SPACE)) &&
            broker_range_has(&eviction->range, assigned.name.full);
 }
 
-static void evictions_tell(struct txn_coordinators *self, uint64_t id) {
+static void evictions_notify(struct txn_coordinators *self, uint64_t id) {
     rt_list_each_safe (node, &self->evictions) {
         struct txn_eviction *eviction = rt_container_of(node, struct txn_eviction, link);
-        if (!is_in(eviction, id) || --eviction->left) continue;
+        if (!is_in_eviction(eviction, id) || --eviction->left) continue;
         rt_list_remove(&eviction->link);
         eviction->done(eviction);
     }
@@ -68,7 +68,7 @@ static void retry_fire(struct rt_timer *timer) {
     seat_check(rt_container_of(timer, struct txn_seat, retry));
 }
 
-static struct txn_seat *seat_get(struct txn_coordinators *self, uint64_t id) {
+static struct txn_seat *seat_ensure(struct txn_coordinators *self, uint64_t id) {
     struct txn_seat *seat = NULL;
     HASH_FIND(hh, self->seats, &id, sizeof(id), seat);
     if (seat) return seat;
@@ -83,7 +83,7 @@ static struct txn_seat *seat_get(struct txn_coordinators *self, uint64_t id) {
 
 // Fails the waiting requests and retries later, without limit, because open transactions need their
 // coordinator.
-static void seat_again(struct txn_seat *seat) {
+static void seat_retry(struct txn_seat *seat) {
     seat->failures++;
     waiting_end(seat, TXN_NO_COORDINATOR);
     rt_timer_backoff(&seat->retry, RT_RETRY_NORMAL, seat->failures);
@@ -105,11 +105,11 @@ static void on_closed(struct rt_task *task) {
     struct txn_coordinators *self = seat->all;
     bool is_evicted = seat->is_evicted;
     seat->is_open = seat->is_closing = seat->is_evicted = false;
-    if (is_evicted) evictions_tell(self, seat->id);
+    if (is_evicted) evictions_notify(self, seat->id);
     if (self->closed || (is_evicted && rt_list_is_empty(&seat->waiting)))
         return seat_free(seat, TXN_NOT_OWNER);
     if (is_evicted || seat->creates) return seat_check(seat);
-    seat_again(seat);
+    seat_retry(seat);
 }
 
 static void seat_close(struct txn_seat *seat) {
@@ -166,7 +166,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     uint64_t count = err ? 0 : broker_partitions_read(op->data).count;
     seat->is_checking = false;
     if (self->closed) return seat_free(seat, TXN_NO_COORDINATOR);
-    if (err && err != RT_ENOTFOUND) return seat_again(seat);
+    if (err && err != RT_ENOTFOUND) return seat_retry(seat);
     if (seat->id >= count) return seat_free(seat, TXN_NO_COORDINATOR);
     if (seat->is_evicted) {  // meanwhile
         seat->is_evicted = false;
@@ -182,7 +182,7 @@ static void on_owner(struct broker_ask *ask, rt_err err) {
     rt_arena_fini(&ask->arena);
     seat->is_checking = seat->is_evicted = false;
     if (self->closed) return seat_free(seat, TXN_NO_COORDINATOR);
-    if (err && err != RT_ENOTFOUND) return seat_again(seat);
+    if (err && err != RT_ENOTFOUND) return seat_retry(seat);
     if (!is_here) return seat_free(seat, TXN_NOT_OWNER);
     seat->is_checking = true;
     rt_arena_clear(&seat->arena);
@@ -198,7 +198,7 @@ static void seat_check(struct txn_seat *seat) {
     seat->is_checking = true;
     txn_assigned_topic(seat->id, &assigned);
     seat->ask = (struct broker_ask){.only_looks = true, .done = on_owner};
-    broker_ask_topic(&seat->ask, &assigned.name);
+    broker_ask_set_topic(&seat->ask, &assigned.name);
     seat->ask.space = RT_BYTES_LITERAL(TXN_ASSIGNMENT_SPACE);  // the name is gone before the answer
     broker_owners_ask(self->options.topics->owners, self->loop, &seat->ask);
 }
@@ -217,7 +217,7 @@ void txn_coordinators_ask(struct txn_coordinators *self, uint64_t coordinator,
     if (is_ready) return txn_request_end(self->loop, request, TXN_DONE);
     if (request->kind != TXN_CONNECT || self->closed || !self->participants)
         return txn_request_end(self->loop, request, TXN_NO_COORDINATOR);
-    seat = seat_get(self, coordinator);
+    seat = seat_ensure(self, coordinator);
     if (!seat->is_open) seat->creates = true;
     rt_list_push_back(&seat->waiting, &request->link);
     seat_check(seat);
@@ -253,14 +253,14 @@ static void load_end(struct load *load) {
     maybe_closed(self);
 }
 
-static void on_loaded_record(struct meta_record_op *op, rt_err err) {
+static void on_assignment_read(struct meta_record_op *op, rt_err err) {
     struct load *load = rt_container_of(op, struct load, op);
     struct txn_coordinators *self = load->all;
     uint64_t count = err || self->closed ? 0 : broker_partitions_read(op->data).count;
     for (uint64_t i = 0; i < count; i++) {
         bool is_ours =
             broker_coordinator_shard(i, self->options.shard_count) == self->options.shard;
-        if (is_ours && is_in(&load->bundle, i)) seat_check(seat_get(self, i));
+        if (is_ours && is_in_eviction(&load->bundle, i)) seat_check(seat_ensure(self, i));
     }
     load_end(load);
 }
@@ -274,27 +274,27 @@ void txn_coordinators_load(struct txn_coordinators *self, struct rt_bytes space,
     load->bundle.range = *range;
     rt_list_push_back(&self->loads, &load->link);
     meta_record_read(self->options.topics->storage->context.records, &load->op,
-                     RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH), &load->arena, NULL, on_loaded_record);
+                     RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH), &load->arena, NULL, on_assignment_read);
 }
 
 void txn_coordinators_evict(struct txn_coordinators *self, struct txn_eviction *eviction) {
     struct txn_seat *seat, *next;
     eviction->left = 0;
     HASH_ITER (hh, self->seats, seat, next) {
-        if (!is_in(eviction, seat->id)) continue;
+        if (!is_in_eviction(eviction, seat->id)) continue;
         seat->is_evicted = seat->is_open || seat->is_checking;
         eviction->left += seat->is_open;
     }
     if (!eviction->left) return eviction->done(eviction);
     rt_list_push_back(&self->evictions, &eviction->link);
     HASH_ITER (hh, self->seats, seat, next) {
-        if (seat->is_open && is_in(eviction, seat->id)) seat_close(seat);
+        if (seat->is_open && is_in_eviction(eviction, seat->id)) seat_close(seat);
     }
 }
 
 // Called after creating the record of the coordinators, which clusters created by other releases
 // may lack.
-static void on_assignment(struct meta_record_op *op, rt_err err) {
+static void on_assignment_created(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_EEXIST && err != RT_ECANCELED)
         rt_log_warn("broker", "cannot create transaction coordinators err=%s", rt_err_name(err));
     load_end(rt_container_of(op, struct load, op));
@@ -306,7 +306,7 @@ static void assignment_create(struct txn_coordinators *self) {
     rt_list_push_back(&self->loads, &load->link);
     meta_record_create(self->options.topics->storage->context.records, &load->op,
                        RT_BYTES_LITERAL(TXN_ASSIGNMENT_PATH),
-                       RT_BYTES_LITERAL(TXN_ASSIGNMENT_RECORD), on_assignment);
+                       RT_BYTES_LITERAL(TXN_ASSIGNMENT_RECORD), on_assignment_created);
 }
 
 // COORDINATORS WITHOUT A BROKER
@@ -347,19 +347,19 @@ static void on_counted(struct meta_record_op *op, rt_err err) {
     load_end(load);
 }
 
-static void on_open(void *topics, const struct txn_notice *asked) {
+static void on_txn_found_open(void *topics, const struct txn_notice *asked) {
     const struct broker_txn_id id = {asked->most, asked->sequence};
     if (!asked->subscription) broker_txn_confirm_open(topics, asked->topic, &id);
 }
 
-static void inquire(struct broker_topics *topics, const char *topic, const char *subscription,
-                    const struct broker_txn_id *id) {
+static void txn_status_query(struct broker_topics *topics, const char *topic,
+                             const char *subscription, const struct broker_txn_id *id) {
     struct txn_coordinators *self = topics->coordinators;
     if (!self || self->closed) return;
     struct load *load = RT_NEW(struct load);
     load->all = self;
     load->inquiry = (struct txn_inquiry){
-        .is_open = on_open,
+        .is_open = on_txn_found_open,
         .owner = topics,
         .most = id->most,
         .sequence = id->least,
@@ -407,7 +407,7 @@ void txn_coordinators_start(struct txn_coordinators *self, const char *url, cons
     self->participants =
         txn_participants_new(self->loop, txn_remote_transport(self->remote),
                              ((unsigned)config->transactions.requests_max + share - 1) / share);
-    broker_txn_inquirer_start(self->options.topics, inquire);
+    broker_txn_inquirer_start(self->options.topics, txn_status_query);
     if (self->options.shard) return;
     assignment_create(self);
     rt_timer_after(&self->search, SEARCH_FIRST_MS * RT_NS_PER_MS);
@@ -419,7 +419,7 @@ void txn_coordinators_set_carrier(struct txn_coordinators *self,
 }
 
 // Frees the coordinators. Until this point, clients' requests may still arrive, and are refused.
-static void gone_run(struct rt_task *task) {
+static void close_complete(struct rt_task *task) {
     struct txn_coordinators *self = rt_container_of(task, struct txn_coordinators, gone);
     self->options.topics->coordinators = NULL;
     rt_defer(self->loop, self->closed);
@@ -432,7 +432,7 @@ static void maybe_closed(struct txn_coordinators *self) {
     if (self->participants) txn_participants_free(self->participants);
     self->participants = NULL;
     self->remote = NULL;
-    rt_task_init(&self->gone, gone_run, "broker.txn_coordinators");
+    rt_task_init(&self->gone, close_complete, "broker.txn_coordinators");
     if (remote)
         txn_remote_close(remote, &self->gone);
     else

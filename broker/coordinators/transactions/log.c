@@ -13,29 +13,29 @@ static const char highest_property[] = "max_local_txn_id";
 
 // LOSING
 
-static void losing_run(struct rt_task *task) {
+static void loss_notify(struct rt_task *task) {
     struct txn_log *log = rt_container_of(task, struct txn_log, losing);
     if (!log->closed) log->events->lost(log, log->loss);
 }
 
-static void log_lose(struct txn_log *log, rt_err err) {
+static void log_mark_lost(struct txn_log *log, rt_err err) {
     if (log->is_lost) return;
     log->is_lost = true;
     log->loss = err;
     if (!log->is_open) return;  // opened() reports it
-    rt_task_init(&log->losing, losing_run, "broker.txn_log_lost");
+    rt_task_init(&log->losing, loss_notify, "broker.txn_log_lost");
     rt_defer(log->context.loop, &log->losing);
 }
 
 static void on_ledger_lost(struct managed_events *events, rt_err err) {
-    log_lose(rt_container_of(events, struct txn_log, ledger_events), err);
+    log_mark_lost(rt_container_of(events, struct txn_log, ledger_events), err);
 }
 
 // REPLAY
 
 static void log_close_next(struct txn_log *log);
 
-static void opened(struct txn_log *log, rt_err err, const char *why) {
+static void open_complete(struct txn_log *log, rt_err err, const char *why) {
     log->is_busy = false;
     if (log->closed) return log_close_next(log);
     if (!err && log->is_lost) {
@@ -46,13 +46,13 @@ static void opened(struct txn_log *log, rt_err err, const char *why) {
     log->events->opened(log, err, why);
 }
 
-static void opened_damaged(struct txn_log *log, uint64_t ordinal, rt_err err) {
+static void open_fail_damaged(struct txn_log *log, uint64_t ordinal, rt_err err) {
     const struct proto_ml_position position =
         broker_position_of(managed_ledger_spans(log->ledger), ordinal);
     char why[160];
     snprintf(why, sizeof(why), "entry %lld:%lld cannot be read: %s", (long long)position.ledger,
              (long long)position.entry, rt_err_text(err));
-    opened(log, err, why);
+    open_complete(log, err, why);
 }
 
 static bool is_needed(const struct txn_log *log, struct txn_place place) {
@@ -64,7 +64,7 @@ static bool is_needed(const struct txn_log *log, struct txn_place place) {
            (batch->words[word] >> (place.index % 64) & 1);
 }
 
-static rt_err entry_take(struct txn_log *log, const struct managed_entry *entry) {
+static rt_err entry_replay(struct txn_log *log, const struct managed_entry *entry) {
     struct txn_record *records;
     size_t count;
     struct rt_bytes bytes = rt_slice_bytes(entry->payload);
@@ -98,7 +98,7 @@ static bool entries_skip(struct txn_log *log, uint64_t count) {
 }
 
 static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
-    const rt_err err = entry_take(log_of(scan), entry);
+    const rt_err err = entry_replay(log_of(scan), entry);
     const bool is_damaged = err == RT_EPROTO || err == RT_ECORRUPT;
     if (err && !(is_damaged && entries_skip(log_of(scan), 1))) managed_scan_fail(scan, err);
 }
@@ -122,8 +122,8 @@ static bool is_closed(struct managed_scan *scan) {
 }
 
 static void on_replayed(struct managed_scan *scan, rt_err err) {
-    if (err) return opened_damaged(log_of(scan), scan->next, err == RT_ENOTFOUND ? RT_EIO : err);
-    opened(log_of(scan), RT_OK, "");
+    if (err) return open_fail_damaged(log_of(scan), scan->next, err == RT_ENOTFOUND ? RT_EIO : err);
+    open_complete(log_of(scan), RT_OK, "");
 }
 
 static const struct managed_scan_calls scan_calls = {.on_entry = on_entry,
@@ -147,7 +147,7 @@ static uint64_t stored_sequence(const struct txn_log *log) {
 
 static void op_end(struct txn_log *log);
 
-static void highest_store(struct txn_log *log, uint64_t next, managed_op_done_fn *done) {
+static void highest_sequence_store(struct txn_log *log, uint64_t next, managed_op_done_fn *done) {
     log->is_busy = true;
     log->has_rolled = false;
     snprintf(log->highest, sizeof(log->highest), "%" PRId64, (int64_t)(next - 1));
@@ -164,7 +164,7 @@ static void on_rolled(struct managed_events *events) {
     struct txn_log *log = rt_container_of(events, struct txn_log, ledger_events);
     log->has_rolled = true;
     if (!log->is_busy && !log->is_lost && !log->closed && log->next_sequence)
-        highest_store(log, log->next_sequence, on_rolled_stored);
+        highest_sequence_store(log, log->next_sequence, on_rolled_stored);
 }
 
 static void op_end(struct txn_log *log) {
@@ -178,7 +178,7 @@ static void op_end(struct txn_log *log) {
 static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     struct txn_log *log = rt_container_of(open, struct txn_log, open_cursor);
     const struct broker_ledger_list *ledgers = managed_ledger_spans(log->ledger);
-    if (err) return opened(log, err, open->why.text);
+    if (err) return open_complete(log, err, open->why.text);
     log->cursor = open->cursor;
     log->next_sequence = stored_sequence(log);
     log->end = broker_ledger_list_last(ledgers);
@@ -189,7 +189,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
 static void on_ledger(struct managed_open *open, rt_err err) {
     struct txn_log *log = rt_container_of(open, struct txn_log, open);
     struct managed_cursor_options options;
-    if (err) return opened(log, err, open->why.text);
+    if (err) return open_complete(log, err, open->why.text);
     log->ledger = log->writer.ledger = open->ledger;
     managed_cursor_options_init(&options);
     options.creates = true;
@@ -229,7 +229,7 @@ static void on_added(struct managed_record *stored, rt_err err) {
     struct txn_log *log = append->log;
     struct txn_record *record;
     size_t count;
-    if (err) log_lose(log, err);
+    if (err) log_mark_lost(log, err);
     if (!log->is_lost && !log->closed) {
         rt_arena_clear(&log->arena);
         err = txn_entry_decode(rt_slice_bytes(append->payload), &log->arena, &record, &count);
@@ -290,12 +290,12 @@ void txn_log_trim(struct txn_log *log, uint64_t next) {
     uint64_t consumed = managed_cursor_acks(log->cursor)->done;
     if (log->is_busy || log->is_lost || log->closed || consumed == log->trimmed || !next) return;
     log->trimmed = consumed;
-    highest_store(log, next, on_highest_stored);
+    highest_sequence_store(log, next, on_highest_stored);
 }
 
 // CLOSING
 
-static void on_step(struct rt_task *task) {
+static void on_close_step(struct rt_task *task) {
     log_close_next(rt_container_of(task, struct txn_log, step));
 }
 
@@ -304,7 +304,7 @@ static void log_close_next(struct txn_log *log) {
     struct managed_ledger *ledger = log->ledger;
     if (log->is_busy) return;
     log->cursor = NULL;
-    rt_task_init(&log->step, on_step, "broker.txn_log_closing");
+    rt_task_init(&log->step, on_close_step, "broker.txn_log_closing");
     if (cursor) return managed_cursor_close(cursor, &log->step);
     log->ledger = NULL;
     if (ledger) return managed_ledger_close(ledger, &log->step);

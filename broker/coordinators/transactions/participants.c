@@ -43,7 +43,7 @@ static void target_wake(struct txn_target *target) {
         rt_list_push_back(&target->participants->ready, &target->ready);
 }
 
-static void go_on(struct txn_participants *self) {
+static void notices_send(struct txn_participants *self) {
     struct rt_list *node;
     while (self->sent < self->sent_max && (node = rt_list_pop_front(&self->ready))) {
         struct txn_target *target = rt_container_of(node, struct txn_target, ready);
@@ -60,13 +60,13 @@ static void go_on(struct txn_participants *self) {
 static void retry_fire(struct rt_timer *timer) {
     struct txn_target *target = rt_container_of(timer, struct txn_target, retry);
     target_wake(target);
-    go_on(target->participants);
+    notices_send(target->participants);
 }
 
 // TARGETS
 
-static struct txn_target *target_get(struct txn_participants *self,
-                                     const struct txn_notice *notice) {
+static struct txn_target *target_ensure(struct txn_participants *self,
+                                        const struct txn_notice *notice) {
     struct rt_buf key = {0};
     struct txn_target *target = NULL;
     rt_buf_append(&key, RT_BYTES(notice->topic, strlen(notice->topic) + 1));
@@ -134,18 +134,18 @@ void txn_sending_done(struct txn_notice *notice, const char *failure) {
         target_leave(notice);
         notice->done(notice);
     }
-    go_on(self);
+    notices_send(self);
 }
 
 // NOTICES
 
-void txn_participants_tell(struct txn_participants *self, struct txn_notice *notice) {
-    notice->target = target_get(self, notice);
+void txn_participants_notify(struct txn_participants *self, struct txn_notice *notice) {
+    notice->target = target_ensure(self, notice);
     notice->sending = NULL;
     self->counts.pending++;
     rt_list_push_back(&notice->target->waiting, &notice->link);
     target_wake(notice->target);
-    go_on(self);
+    notices_send(self);
 }
 
 void txn_notice_cancel(struct txn_notice *notice) {
@@ -163,10 +163,10 @@ void txn_notice_cancel(struct txn_notice *notice) {
         rt_list_remove(&notice->link);
     }
     target_leave(notice);
-    go_on(self);
+    notices_send(self);
 }
 
-const char *txn_notice_trouble(const struct txn_notice *notice) {
+const char *txn_notice_last_error(const struct txn_notice *notice) {
     return notice->target && notice->target->trouble[0] ? notice->target->trouble : NULL;
 }
 

@@ -50,10 +50,10 @@ struct txn_participants *txn_participants_new(struct rt_loop *loop, struct txn_t
                                               unsigned requests_max);
 // All notices must have been confirmed or cancelled.
 void txn_participants_free(struct txn_participants *self);
-void txn_participants_tell(struct txn_participants *self, struct txn_notice *notice);
+void txn_participants_notify(struct txn_participants *self, struct txn_notice *notice);
 void txn_notice_cancel(struct txn_notice *notice);
 // Returns why the participant did not confirm when it was asked last; NULL: it has not failed.
-const char *txn_notice_trouble(const struct txn_notice *notice);
+const char *txn_notice_last_error(const struct txn_notice *notice);
 struct txn_participant_counts txn_participants_counts(const struct txn_participants *self);
 
 #endif

@@ -118,13 +118,13 @@ static void notice_fill(const struct txn_notice *notice, uint64_t request_id,
                                      .has_txnid_least_bits_of_low_watermark = true}};
 }
 
-static void fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
+static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
     notice_fill(((const struct sending *)owner)->base.notice, request_id, command);
 }
 
 // Clients name the topics of a transaction before they use them. A topic that cannot exist has
 // nothing to end. A name that is too long gets NotAllowedError (broker/listeners/pulsar/conn.c).
-static bool is_impossible(const char *topic, client_result result) {
+static bool is_topic_invalid(const char *topic, client_result result) {
     struct rt_buf full = {0};
     if (result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_INVALID_TOPIC_NAME) return true;
     if (result != CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR) return false;
@@ -139,14 +139,15 @@ static void on_answer(void *owner, client_result result, const char *why,
     const struct sending *sending = owner;
     (void)answer;
     char failure[160];
-    if (is_impossible(sending->base.notice->topic, result)) result = CLIENT_OK;
+    if (is_topic_invalid(sending->base.notice->topic, result)) result = CLIENT_OK;
     snprintf(failure, sizeof(failure), "%s: %s", client_result_name(result), why);
     sending_end(owner, result ? failure : NULL);
 }
 
-static const struct client_topic_request_events request_events = {.fill = fill, .done = on_answer};
+static const struct client_topic_request_events request_events = {.fill = command_fill,
+                                                                  .done = on_answer};
 
-static void failing_run(struct rt_task *task) {
+static void failure_report(struct rt_task *task) {
     struct sending *sending = rt_container_of(task, struct sending, failing);
     char failure[sizeof(sending->remote->why.text)];
     if (sending->is_cancelled) return sending_free(sending);
@@ -163,7 +164,7 @@ static struct txn_sending *notice_send(struct txn_transport *transport, struct t
     if (self->client && !self->closed) {
         sending->request = command_send(self, notice->topic, &request_events, sending);
     } else {
-        rt_task_init(&sending->failing, failing_run, "broker.txn_sending");
+        rt_task_init(&sending->failing, failure_report, "broker.txn_sending");
         rt_defer(self->loop, &sending->failing);
     }
     return &sending->base;

@@ -23,7 +23,7 @@ static const char *role_shown(const struct admin_call *call) {
 
 // If a proxy forwards the request, it names the client's role in a header, and both roles need the
 // permission.
-static bool original_take(struct admin_call *call) {
+static bool original_role_apply(struct admin_call *call) {
     const struct broker_auth *auth = call->site->auth;
     const char *header = rt_http_header(call->http, "x-original-principal");
     struct rt_bytes original = rt_bytes_of(header ? header : "");
@@ -68,14 +68,14 @@ static const char *policy_of(struct admin_call *call) {
     return *name == ':' ? "ALL" : name;
 }
 
-static const char *space_of(struct admin_call *call) {
+static const char *namespace_of(struct admin_call *call) {
     return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                           admin_param(call, "namespace"));
 }
 
 static const char *topic_of(struct admin_call *call) {
     struct broker_name name;
-    if (!admin_topic_of(call, &name)) return space_of(call);
+    if (!admin_topic_parse(call, &name)) return namespace_of(call);
     return rt_arena_text(call->arena, name.full);
 }
 
@@ -98,12 +98,12 @@ void admin_deny(struct admin_call *call, enum admin_need need) {
         return admin_refuse(call, 403,
                             "Unauthorized to validateNamespaceOperation for operation [%s] on "
                             "namespace [%s]",
-                            operation->name, space_of(call));
+                            operation->name, namespace_of(call));
     case ADMIN_ABOUT_NAMESPACE_POLICY:
         return admin_refuse(call, 403,
                             "Unauthorized to validateNamespacePolicyOperation for operation [%s] "
                             "on namespace [%s] on policy [%s]",
-                            does, space_of(call), policy_of(call));
+                            does, namespace_of(call), policy_of(call));
     case ADMIN_ABOUT_PACKAGES:
         return admin_refuse(call, 401,
                             "Role %s has not the 'package' permission to do the packages "
@@ -262,16 +262,16 @@ static void permit_answered(struct admin_call *call, rt_err err) {
     call->route->run(call);
 }
 
-static void permit_ask(struct admin_call *call) {
+static void permit_request(struct admin_call *call) {
     struct broker_access_request request = {.action = admin_operation(call->route->need)->action};
     struct broker_name *topic = rt_arena_zero(call->arena, 1, sizeof(*topic));
     const char *tenant = admin_param(call, "tenant");
     const char *space =
         rt_http_param(call->http, "namespace") ? admin_param(call, "namespace") : "";
-    if (!admin_path(call, "/admin/policies/%s%s%s", tenant, *space ? "/" : "", space)) return;
+    if (!admin_path_set(call, "/admin/policies/%s%s%s", tenant, *space ? "/" : "", space)) return;
     // Refuses a slash in the tenant, with which a namespace's record would be read as a tenant's.
     if (strchr(tenant, '/')) return admin_refuse(call, 412, "The path contains an invalid name");
-    if (rt_http_param(call->http, "topic") && admin_topic_of(call, topic)) request.topic = topic;
+    if (rt_http_param(call->http, "topic") && admin_topic_parse(call, topic)) request.topic = topic;
     if (request.topic) request.question.operation = operation_of(call->route);
     if (rt_http_param(call->http, "subscription")) request.subscription = admin_subscription(call);
     request.changes_all = changes_all(call);
@@ -282,7 +282,7 @@ static void permit_ask(struct admin_call *call) {
 // Returns whether a web page could make this request without knowing a token or password: the
 // broker requires no login, gives a role to anonymous clients, or accepts the certificate that the
 // browser presents by itself.
-static bool is_open_to_pages(struct admin_call *call) {
+static bool is_open_to_web_pages(struct admin_call *call) {
     const struct broker_config *config = call->site->config;
     if (!config->authenticates) return true;
     if (!call->role) return false;
@@ -302,7 +302,7 @@ static bool is_probe(const struct admin_route *route) {
 
 // Checks the site that a web page's request comes from. Returns false after refusing the call.
 static bool page_admit(struct admin_call *call) {
-    if (!call->site || is_probe(call->route) || !is_open_to_pages(call)) return true;
+    if (!call->site || is_probe(call->route) || !is_open_to_web_pages(call)) return true;
     const struct rt_http_sites sites = {.is_loopback = call->admin->is_loopback,
                                         .own_name = call->admin->host,
                                         .allowed = call->site->config->http_allowed_origins};
@@ -328,7 +328,7 @@ static void on_identified(void *owner, rt_err err, const struct broker_identity 
     call->lists.client = call->identity.role_list;
     call->lists.host = broker_host_of(rt_http_peer(call->http));
     if (!page_admit(call)) return;
-    if (!original_take(call))
+    if (!original_role_apply(call))
         return admin_refuse(call, 401,
                             "Invalid combination of Original principal cannot be empty if the "
                             "request is via proxy.");
@@ -340,7 +340,7 @@ static void on_identified(void *owner, rt_err err, const struct broker_identity 
     bool has_tenant = rt_http_param(call->http, "tenant") != NULL;
     if (call->route->need == ADMIN_SUPERUSER || !has_tenant)
         return admin_deny(call, ADMIN_SUPERUSER);
-    permit_ask(call);
+    permit_request(call);
 }
 
 static void identify(struct admin_call *call) {

@@ -50,7 +50,7 @@ void admin_bundle_calls(struct admin_call *call, struct admin_bundle_calls *shar
     shares->here = here;
     shares->at = 0;
     if (!rt_http_param(call->http, "bundle")) return next(call);
-    if (!admin_bundle_take(call, &shares->range)) return;
+    if (!admin_bundle_parse(call, &shares->range)) return;
     ask_fill(call);
     shares->search.here = here;
     shares->search.ask.hash = shares->range.low;

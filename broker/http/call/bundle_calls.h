@@ -15,9 +15,9 @@ struct admin_bundle_calls {
     admin_handler *here;
 };
 
-// Call it after admin_bundles. Forwards the request to the owners of other bundles, one after the
-// other, then continues with `here` for the bundles of this broker. If the path has a :bundle, the
-// call is redirected to its owner instead.
+// Call it after admin_bundles_read. Forwards the request to the owners of other bundles, one after
+// the other, then continues with `here` for the bundles of this broker. If the path has a :bundle,
+// the call is redirected to its owner instead.
 void admin_bundle_calls(struct admin_call *call, struct admin_bundle_calls *shares,
                         admin_handler *here);
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-static void bundles_keep(struct admin_call *call, rt_err err) {
+static void bundles_extract(struct admin_call *call, rt_err err) {
     if (err) return call->updated(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
@@ -15,33 +15,34 @@ static void bundles_keep(struct admin_call *call, rt_err err) {
     call->updated(call, RT_OK);
 }
 
-static void policies_read(struct admin_call *call, rt_err err) {
+static void on_policies_read(struct admin_call *call, rt_err err) {
     bool has_local = call->has_local;
-    if (err || !has_local) return bundles_keep(call, err);
-    if (admin_path(call, "/admin/local-policies/%s", call->bundles_of))
-        admin_read(call, bundles_keep);
+    if (err || !has_local) return bundles_extract(call, err);
+    if (admin_path_set(call, "/admin/local-policies/%s", call->bundles_of))
+        admin_read(call, bundles_extract);
 }
 
-static void local_read(struct admin_call *call, rt_err err) {
+static void on_local_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     json_t *record = err ? NULL : admin_record(call);
     if (!err && !record) return;
     call->has_local = json_is_object(json_object_get(record, "bundles"));
     json_decref(record);
-    if (admin_path(call, "/admin/policies/%s", call->bundles_of)) admin_read(call, policies_read);
+    if (admin_path_set(call, "/admin/policies/%s", call->bundles_of))
+        admin_read(call, on_policies_read);
 }
 
-void admin_bundles_of(struct admin_call *call, struct rt_bytes space, admin_step *next) {
+void admin_bundles_read_of(struct admin_call *call, struct rt_bytes space, admin_step *next) {
     call->bundles_of = rt_arena_text(call->arena, space);
     call->updated = next;
-    if (admin_path(call, "/admin/local-policies/%s", call->bundles_of))
-        admin_read(call, local_read);
+    if (admin_path_set(call, "/admin/local-policies/%s", call->bundles_of))
+        admin_read(call, on_local_read);
 }
 
-void admin_bundles(struct admin_call *call, admin_step *next) {
+void admin_bundles_read(struct admin_call *call, admin_step *next) {
     const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                        admin_param(call, "namespace"));
-    admin_bundles_of(call, rt_bytes_of(space), next);
+    admin_bundles_read_of(call, rt_bytes_of(space), next);
 }
 
 // Whether the namespace has a bundle with exactly this range.
@@ -51,7 +52,7 @@ bool admin_has_bundle(const json_t *bundles, const struct broker_range *range) {
            found.high == range->high;
 }
 
-bool admin_bundle_take(struct admin_call *call, struct broker_range *range) {
+bool admin_bundle_parse(struct admin_call *call, struct broker_range *range) {
     if (broker_range_parse(admin_param(call, "bundle"), range) &&
         admin_has_bundle(call->body, range))
         return true;

@@ -9,11 +9,11 @@
 
 // Reads the bundles of :tenant and :namespace into call->body. Fails with RT_ENOTFOUND if the
 // namespace does not exist.
-void admin_bundles(struct admin_call *call, admin_step *next);
-void admin_bundles_of(struct admin_call *call, struct rt_bytes space, admin_step *next);
-// Reads :bundle from the path, after admin_bundles. Returns false after refusing the call if the
-// namespace does not have this bundle.
-bool admin_bundle_take(struct admin_call *call, struct broker_range *range);
+void admin_bundles_read(struct admin_call *call, admin_step *next);
+void admin_bundles_read_of(struct admin_call *call, struct rt_bytes space, admin_step *next);
+// Reads :bundle from the path, after admin_bundles_read. Returns false after refusing the call if
+// the namespace does not have this bundle.
+bool admin_bundle_parse(struct admin_call *call, struct broker_range *range);
 // Whether the namespace has a bundle with exactly this range.
 bool admin_has_bundle(const json_t *bundles, const struct broker_range *range);
 

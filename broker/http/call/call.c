@@ -52,16 +52,16 @@ bool admin_is_number(struct admin_call *call, const char *name) {
     return false;
 }
 
-bool admin_body(struct admin_call *call) {
+bool admin_body_parse(struct admin_call *call) {
     struct rt_why why = {{0}};
     if (!rt_json_parse(rt_http_body(call->http), &call->body, &why)) return true;
     admin_refuse(call, 400, "%s", why.text);
     return false;
 }
 
-bool admin_body_shape(struct admin_call *call, const struct broker_value_shape *shape) {
+bool admin_body_shape_check(struct admin_call *call, const struct broker_value_shape *shape) {
     struct rt_why why = {{0}};
-    json_t *value = broker_value_shape_take(shape, call->body, &why);
+    json_t *value = broker_value_shape_parse(shape, call->body, &why);
     if (!value) admin_refuse(call, broker_value_shape_status(shape, call->body), "%s", why.text);
     if (!value) return false;
     json_decref(call->body);
@@ -107,7 +107,7 @@ struct rt_bytes admin_subscription(struct admin_call *call) {
     return kept;
 }
 
-bool admin_topic_of(struct admin_call *call, struct broker_name *name) {
+bool admin_topic_parse(struct admin_call *call, struct broker_name *name) {
     const char *space = admin_param(call, "namespace");
     struct rt_buf full = {0};
     rt_buf_print(&full, "%s://%s/%s/", admin_param(call, "domain"), admin_param(call, "tenant"),
@@ -120,8 +120,8 @@ bool admin_topic_of(struct admin_call *call, struct broker_name *name) {
            rt_bytes_equal(name->space, rt_bytes_of(space));
 }
 
-bool admin_topic(struct admin_call *call, struct broker_name *name) {
-    if (admin_topic_of(call, name)) return true;
+bool admin_topic_require(struct admin_call *call, struct broker_name *name) {
+    if (admin_topic_parse(call, name)) return true;
     admin_refuse(call, 412, "Topic name is not valid");
     return false;
 }
@@ -144,7 +144,7 @@ void admin_steps_init(struct admin_call *call) {
                                         .refused = on_refused};
 }
 
-bool admin_path(struct admin_call *call, const char *format, ...) {
+bool admin_path_set(struct admin_call *call, const char *format, ...) {
     va_list args;
     va_start(args, format);
     bool is_valid = broker_steps_path_v(&call->steps, format, args);
@@ -152,9 +152,9 @@ bool admin_path(struct admin_call *call, const char *format, ...) {
     return is_valid;
 }
 
-bool admin_space_path(struct admin_call *call) {
-    return admin_path(call, "/admin/policies/%s/%s", admin_param(call, "tenant"),
-                      admin_param(call, "namespace"));
+bool admin_namespace_path_set(struct admin_call *call) {
+    return admin_path_set(call, "/admin/policies/%s/%s", admin_param(call, "tenant"),
+                          admin_param(call, "namespace"));
 }
 
 static void on_step(struct broker_steps *steps, rt_err err) {
@@ -203,7 +203,7 @@ void admin_delete(struct admin_call *call, admin_step *next) {
     broker_steps_delete(step_begin(call, next), on_step);
 }
 
-rt_err admin_space_err(struct admin_call *call, rt_err err) {
+rt_err admin_namespace_err(struct admin_call *call, rt_err err) {
     return broker_steps_namespace_err(&call->steps, admin_param(call, "namespace"), err);
 }
 
@@ -228,7 +228,7 @@ void admin_update_or_create(struct admin_call *call, admin_change *change, admin
 }
 
 // Replaces the whole record by the body.
-static bool replace(struct admin_call *call, json_t *value) {
+static bool record_replace(struct admin_call *call, json_t *value) {
     json_object_clear(value);
     json_object_update(value, call->put);
     return true;
@@ -237,7 +237,7 @@ static bool replace(struct admin_call *call, json_t *value) {
 void admin_put(struct admin_call *call, json_t *value, admin_step *next) {
     json_decref(call->put);
     call->put = value;
-    admin_update_or_create(call, replace, next);
+    admin_update_or_create(call, record_replace, next);
 }
 
 static bool default_replace(struct admin_call *call, json_t *value) {
@@ -255,12 +255,12 @@ void admin_replace_default(struct admin_call *call, const char *exists) {
     admin_update(call, default_replace, admin_finish);
 }
 
-static void all_deleted(struct admin_call *call, rt_err err) {
+static void delete_next(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
     if (call->deletes_left == 0) return call->updated(call, RT_OK);
     call->steps.path = *call->deletes++;
     call->deletes_left--;
-    admin_delete(call, all_deleted);
+    admin_delete(call, delete_next);
 }
 
 void admin_delete_all(struct admin_call *call, char *const *paths, size_t count, admin_step *next) {
@@ -268,7 +268,7 @@ void admin_delete_all(struct admin_call *call, char *const *paths, size_t count,
     call->deletes = paths;
     call->deletes_left = count;
     call->updated = next;
-    all_deleted(call, RT_OK);
+    delete_next(call, RT_OK);
 }
 
 // OTHER LOOPS. Only the first loop uses `is_on_other_loop`. While it is set, everything else in the
@@ -290,20 +290,20 @@ void admin_visit(struct admin_call *call, unsigned shard, admin_handler *arrived
     rt_post(call->site->topics->loop, &call->travel);
 }
 
-static void each_run(struct admin_call *call) {
+static void shard_visit_next(struct admin_call *call) {
     call->each(call);
     if (call->shard + 1 == call->site->shard_count) return admin_visit(call, 0, call->then);
-    admin_visit(call, call->shard + 1, each_run);
+    admin_visit(call, call->shard + 1, shard_visit_next);
 }
 
 void admin_visit_all(struct admin_call *call, admin_handler *each, admin_handler *then) {
     call->each = each;
     call->then = then;
-    admin_visit(call, 0, each_run);
+    admin_visit(call, 0, shard_visit_next);
 }
 
-unsigned admin_shard_of_space(const struct admin_call *call, const char *tenant,
-                              const char *space) {
+unsigned admin_shard_of_namespace(const struct admin_call *call, const char *tenant,
+                                  const char *space) {
     const char *name = rt_arena_print(call->arena, "%s/%s", tenant, space);
     return broker_namespace_shard(rt_bytes_of(name), call->site->shard_count);
 }
@@ -358,7 +358,7 @@ static void location_put(struct admin_call *call) {
     rt_http_reply_header(call->http, "Location", url);
 }
 
-static void answer_run(struct admin_call *call) {
+static void answer_write(struct admin_call *call) {
     const struct admin_answer answer = call->answer;
     if (call->location) location_put(call);
     admin_audit(call, answer.status);
@@ -373,24 +373,25 @@ static void answer_run(struct admin_call *call) {
         rt_http_reply(admin_take_request(call), answer.status, answer.type, answer.body);
 }
 
-static void answer_count(const struct admin_call *call, void (*count)(struct rt_budget *, size_t)) {
+static void answer_budget_apply(const struct admin_call *call,
+                                void (*count)(struct rt_budget *, size_t)) {
     struct rt_account *account = broker_role_account_get(call->site->topics->loop, call->role);
     count(rt_flight_budget(call->site->topics->loop, account), call->answer.body.size);
     rt_account_drop(account);
 }
 
 static void on_answer_arrived(struct admin_call *call) {
-    answer_count(call, rt_budget_release);
-    answer_run(call);
+    answer_budget_apply(call, rt_budget_release);
+    answer_write(call);
 }
 
 // The body is copied if the answer is not sent at once, because the caller releases it.
 static void answer_send(struct admin_call *call, struct admin_answer answer) {
     call->answer = answer;
     if (call->branch_answered) return branch_answer(call);
-    if (!call->shard) return answer_run(call);
+    if (!call->shard) return answer_write(call);
     call->answer.body.data = (const uint8_t *)rt_arena_text(call->arena, answer.body);
-    answer_count(call, rt_budget_charge);
+    answer_budget_apply(call, rt_budget_charge);
     admin_visit(call, 0, on_answer_arrived);
 }
 
@@ -450,13 +451,13 @@ void admin_finish(struct admin_call *call, rt_err err) {
         admin_reply_empty(call);
 }
 
-static void tenant_asked(struct admin_call *call, rt_err err) {
+static void on_tenant_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     admin_refuse(call, 404, "%s does not exist", err ? "Tenant" : "Namespace");
 }
 
-void admin_finish_space(struct admin_call *call, rt_err err) {
+void admin_finish_namespace(struct admin_call *call, rt_err err) {
     if (err != RT_ENOTFOUND) return admin_finish(call, err);
-    if (admin_path(call, "/admin/policies/%s", admin_param(call, "tenant")))
-        admin_read(call, tenant_asked);
+    if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
+        admin_read(call, on_tenant_read);
 }

@@ -5,7 +5,7 @@
 // touch the call after it.
 //
 //     static void get_thing(struct admin_call *call) {
-//         if (!admin_path(call, "/admin/things/%s", admin_param(call, "thing"))) return;
+//         if (!admin_path_set(call, "/admin/things/%s", admin_param(call, "thing"))) return;
 //         admin_read(call, thing_read);
 //     }
 //     static void thing_read(struct admin_call *call, rt_err err) {
@@ -62,7 +62,7 @@ struct admin_call {
     struct broker_role_lists lists;  // the roles in the tokens of the two
     struct broker_identity identity;  // what the credentials of the request have proven
     struct rt_arena *arena;
-    json_t *body;               // after admin_body
+    json_t *body;               // after admin_body_parse
     json_t *result;             // collected over several steps; released when the call ends
     struct broker_steps steps;  // the path for the next step on the metadata, and its results
     char **spaces;              // result of admin_list_spaces
@@ -130,17 +130,17 @@ bool admin_query_is_true(struct admin_call *call, const char *name, bool fallbac
 bool admin_is_number(struct admin_call *call, const char *name);
 // Parses the body; call->body is NULL if it is empty or null. Returns false after refusing the call
 // with 400.
-bool admin_body(struct admin_call *call);
+bool admin_body_parse(struct admin_call *call);
 // Checks the body and replaces it by the completed value (shapes.h). Returns false after refusing
 // the call with 400 or 412.
 struct broker_value_shape;
-bool admin_body_shape(struct admin_call *call, const struct broker_value_shape *shape);
+bool admin_body_shape_check(struct admin_call *call, const struct broker_value_shape *shape);
 // Builds the full topic name from :domain, :tenant, :namespace and :topic. The path may have
 // `persistent` or `non-persistent` instead of :domain. Returns false after refusing the call with
 // 412.
-bool admin_topic(struct admin_call *call, struct broker_name *name);
-// Like admin_topic, but returns false without refusing the call.
-bool admin_topic_of(struct admin_call *call, struct broker_name *name);
+bool admin_topic_require(struct admin_call *call, struct broker_name *name);
+// Like admin_topic_require, but returns false without refusing the call.
+bool admin_topic_parse(struct admin_call *call, struct broker_name *name);
 // Whether a name has only letters, digits and -=:._ as required for tenants, namespaces and
 // clusters.
 bool admin_name_is_valid(const char *name);
@@ -154,9 +154,9 @@ void admin_steps_init(struct admin_call *call);  // when the call begins
 // Sets call->steps.path. Returns false after refusing the call with 412, if a part of the path is
 // invalid
 // ("..", "").
-bool admin_path(struct admin_call *call, const char *format, ...) RT_PRINTF(2, 3);
-// Like admin_path, for the record of the namespace that the call names, which has its policies.
-bool admin_space_path(struct admin_call *call);
+bool admin_path_set(struct admin_call *call, const char *format, ...) RT_PRINTF(2, 3);
+// Like admin_path_set, for the record of the namespace that the call names, which has its policies.
+bool admin_namespace_path_set(struct admin_call *call);
 void admin_read(struct admin_call *call, admin_step *next);
 void admin_list(struct admin_call *call, admin_step *next);
 // Asks whether the client has a permission in a namespace; with `space` "", in a tenant. `next`
@@ -189,7 +189,7 @@ void admin_replace_default(struct admin_call *call, const char *exists);
 void admin_delete_all(struct admin_call *call, char *const *paths, size_t count, admin_step *next);
 // Converts the result of reading a namespace's record: RT_ENOTFOUND becomes RT_OK for namespaces
 // that need no record.
-rt_err admin_space_err(struct admin_call *call, rt_err err);
+rt_err admin_namespace_err(struct admin_call *call, rt_err err);
 // Returns the record that was read, to be released by the caller. If it is not a JSON object,
 // refuses the call with 500 and returns NULL.
 json_t *admin_record(struct admin_call *call);
@@ -203,7 +203,8 @@ void admin_visit(struct admin_call *call, unsigned shard, admin_handler *arrived
 // Runs `each` on all loops, one after the other, then `then` on the first loop.
 void admin_visit_all(struct admin_call *call, admin_handler *each, admin_handler *then);
 // Returns the loop of a namespace's non-persistent topics.
-unsigned admin_shard_of_space(const struct admin_call *call, const char *tenant, const char *space);
+unsigned admin_shard_of_namespace(const struct admin_call *call, const char *tenant,
+                                  const char *space);
 
 // BRANCHES. A branch does one part of a call, beside other branches and on any loop, while the call
 // waits on the first loop. It is used like a call, but its answer is not sent: `answered` finds it
@@ -225,7 +226,7 @@ void admin_refuse_err(struct admin_call *call, rt_err err, const char *not_found
 void admin_finish(struct admin_call *call, rt_err err);
 // As admin_finish, after a step on the record of :namespace or :tenant. If it was not found, the
 // reason of the 404 says whether the tenant or the namespace is missing.
-void admin_finish_space(struct admin_call *call, rt_err err);
+void admin_finish_namespace(struct admin_call *call, rt_err err);
 // Ends the call without an answer. The caller has to answer the returned request. Only on the first
 // loop.
 struct rt_http_request *admin_take_request(struct admin_call *call);

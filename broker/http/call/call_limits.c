@@ -13,7 +13,7 @@ static bool has_same_role(const struct admin_call *a, const struct admin_call *b
     return a->role && b->role ? strcmp(a->role, b->role) == 0 : a->role == b->role;
 }
 
-static bool has_too_many(const struct admin_call *call) {
+static bool has_too_many_calls(const struct admin_call *call) {
     size_t all = 0, own = 0;
     rt_list_each (node, &call->admin->calls) {
         const struct admin_call *other = rt_container_of(node, struct admin_call, link);
@@ -31,7 +31,7 @@ bool admin_call_is_within_limits(struct admin_call *call) {
     rt_http_set_account(call->http, account);
     rt_account_drop(account);
     if (admin_is_superuser(call)) return true;
-    if (has_too_many(call))
+    if (has_too_many_calls(call))
         admin_refuse(call, 429, "Too many requests are under way; retry later");
     else if (!has_memory)
         admin_refuse(call, 503, "The broker has no memory for answers now; retry later");

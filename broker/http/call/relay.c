@@ -23,7 +23,7 @@ static const char *header_value(const char *line, const char *name) {
 
 // Passes on the headers of single messages (docs/protocols/pulsar-admin.md, 7.3), which are part of
 // the response. Returns the content type.
-static const char *headers_pass(struct relay *relay) {
+static const char *headers_copy(struct relay *relay) {
     const char *line = relay->forward.peer.head, *type = NULL;
     struct rt_arena *arena = relay->call->arena;
     while (*line) {
@@ -46,7 +46,7 @@ static void on_answer(struct admin_forward *forward) {
                             "The broker at %s did not answer. If it has failed, another broker "
                             "takes over its topics.",
                             forward->peer.url);
-    const char *type = headers_pass(relay);
+    const char *type = headers_copy(relay);
     admin_reply(relay->call, forward->peer.status, forward->peer.body.size ? type : NULL,
                 forward->peer.body);
 }

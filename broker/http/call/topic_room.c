@@ -14,8 +14,8 @@ int64_t admin_topics_max(const struct admin_call *call, const json_t *space) {
 
 void admin_topics_list(struct admin_call *call, const struct broker_name *name, admin_step *next) {
     const struct rt_bytes space = broker_name_namespace(name);
-    if (admin_path(call, BROKER_TOPICS_ROOT "/%.*s/persistent", (int)space.size,
-                   (const char *)space.data))
+    if (admin_path_set(call, BROKER_TOPICS_ROOT "/%.*s/persistent", (int)space.size,
+                       (const char *)space.data))
         admin_list(call, next);
 }
 

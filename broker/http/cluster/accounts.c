@@ -19,7 +19,7 @@ struct accounts {
     struct rt_account_stats roles;
 };
 
-static void account_note(const struct rt_account_stats *stats, void *context) {
+static void account_row_add(const struct rt_account_stats *stats, void *context) {
     struct accounts *self = context;
     struct rt_account_stats row = *stats;
     if (row.name[0] && !rt_account_name_is_role(row.name)) {
@@ -34,7 +34,7 @@ static void account_note(const struct rt_account_stats *stats, void *context) {
 static struct rt_account_stats *accounts_collect(struct accounts *self, struct rt_machine *machine,
                                                  size_t *count) {
     *self = (struct accounts){.roles.name = ""};
-    rt_accounts_visit(machine, account_note, self);
+    rt_accounts_visit(machine, account_row_add, self);
     rt_buf_append(&self->rows, RT_BYTES(&self->roles, sizeof(self->roles)));
     *count = self->rows.size / sizeof(self->roles);
     return (struct rt_account_stats *)(void *)self->rows.data;

@@ -30,11 +30,11 @@ static void on_status(struct admin_call *call, rt_err err) {
 static void on_pin(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err) backup_call_of(call)->running = rt_arena_copy(call->arena, call->steps.record.data);
-    if (admin_path(call, BACKUP_STATUS_PATH)) admin_read(call, on_status);
+    if (admin_path_set(call, BACKUP_STATUS_PATH)) admin_read(call, on_status);
 }
 
 static void get_backups(struct admin_call *call) {
-    if (admin_path(call, "%s" PROTO_PIN_PATH, broker_config_ledgers(call->site->config)))
+    if (admin_path_set(call, "%s" PROTO_PIN_PATH, broker_config_ledgers(call->site->config)))
         admin_read(call, on_pin);
 }
 
@@ -50,7 +50,7 @@ static void on_begun(struct backup_request *request, rt_err err) {
 static void take_backup(struct admin_call *call) {
     struct backup_request *request = &backup_call_of(call)->request;
     struct backup_key key;
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (backup_request_read(request, call->body, &key))
         return admin_refuse(call, 400, "%s", request->why.text);
     request->begun = on_begun;

@@ -39,7 +39,7 @@ static struct ledger_access *access_of(const struct status *self) {
     return &self->call.site->topics->storage->access;
 }
 
-static void part_end(struct status *self) {
+static void query_end(struct status *self) {
     if (--self->left) return;
     rt_timer_cancel(&self->timeout);
     mark_scan_fini(&self->scan);
@@ -62,7 +62,7 @@ static void on_mark(struct mark_scan *scan, int64_t ledger) {
 static void on_scanned(struct mark_scan *scan, rt_err err) {
     struct status *self = rt_container_of(scan, struct status, scan);
     self->is_scanned = !err || err == RT_ENOTFOUND;
-    part_end(self);
+    query_end(self);
 }
 
 static void marks_find(struct status *self) {
@@ -83,7 +83,7 @@ static void on_rack_check(struct meta_record_op *op, rt_err err) {
     if (check.ledgers > 0 && check.valid_to_ms > (int64_t)(now_ns / RT_NS_PER_MS))
         self->in_few_racks = (uint64_t)check.ledgers;
     self->is_rack_check_unknown = err && err != RT_ENOTFOUND;
-    part_end(self);
+    query_end(self);
 }
 
 static void rack_check_read(struct status *self) {
@@ -117,7 +117,7 @@ static void on_registration(struct meta_record_op *op, rt_err err) {
         field_text(bookie->json, "fault", RT_BYTES_LITERAL("its registration cannot be read"));
     else
         registration_read(bookie, op->data);
-    part_end(bookie->status);
+    query_end(bookie->status);
 }
 
 // Handles a bookie's reply about its disks. A bookie in doubt reports no disk until its
@@ -138,11 +138,11 @@ static void on_info(struct bookies_op *op, enum bookies_result result,
     } else {
         field_text(bookie->json, "fault", rt_bytes_of(bookies_result_text(result)));
     }
-    part_end(self);
+    query_end(self);
 }
 
 // A bookie that is not registered is stopped, or has lost its session.
-static void bookie_ask(struct status *self, struct bookie *bookie, const char *id) {
+static void bookie_query(struct status *self, struct bookie *bookie, const char *id) {
     const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
     const struct bookie_registration *found =
         bookie_registry_find(access_of(self)->registry, rt_bytes_of(id));
@@ -186,7 +186,7 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
     self->left = 1;
     rt_timer_init(&self->timeout, rt_http_loop(call->http), on_timeout, "admin.bookie_status");
     rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
-    json_array_foreach(names, i, name) bookie_ask(
+    json_array_foreach(names, i, name) bookie_query(
         self, &self->bookies[i], rt_arena_text(call->arena, rt_bytes_of(json_string_value(name))));
     json_decref(names);
     rack_check_read(self);
@@ -196,7 +196,7 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
 static void get_status(struct admin_call *call) {
     struct status *self = rt_container_of(call, struct status, call);
     rt_random_seed(&self->random, 1);  // the order of the scan does not matter here
-    if (admin_path(call, "%s/cookies", broker_config_ledgers(call->site->config)))
+    if (admin_path_set(call, "%s/cookies", broker_config_ledgers(call->site->config)))
         admin_list(call, bookies_listed);
 }
 

@@ -18,7 +18,7 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
 }
 
 static void get_bookies(struct admin_call *call) {
-    if (admin_path(call, "%s/cookies", broker_config_ledgers(call->site->config)))
+    if (admin_path_set(call, "%s/cookies", broker_config_ledgers(call->site->config)))
         admin_list(call, bookies_listed);
 }
 
@@ -31,7 +31,7 @@ static void racks_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_racks(struct admin_call *call) {
-    if (admin_path(call, "/bookies")) admin_read(call, racks_read);
+    if (admin_path_set(call, "/bookies")) admin_read(call, racks_read);
 }
 
 static void rack_missing(struct admin_call *call) {
@@ -55,7 +55,7 @@ static void rack_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_rack(struct admin_call *call) {
-    if (admin_path(call, "/bookies")) admin_read(call, rack_read);
+    if (admin_path_set(call, "/bookies")) admin_read(call, rack_read);
 }
 
 static bool rack_remove(struct admin_call *call, json_t *racks) {
@@ -70,7 +70,7 @@ static bool rack_remove(struct admin_call *call, json_t *racks) {
 }
 
 static void delete_rack(struct admin_call *call) {
-    if (admin_path(call, "/bookies")) admin_update_or_create(call, rack_remove, admin_finish);
+    if (admin_path_set(call, "/bookies")) admin_update_or_create(call, rack_remove, admin_finish);
 }
 
 static bool rack_set(struct admin_call *call, json_t *racks) {
@@ -95,7 +95,7 @@ static unsigned rack_slashes(const char *rack) {
 }
 
 static void post_rack(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     const char *rack = json_string_value(json_object_get(call->body, "rack"));
     if (!rack) return admin_refuse(call, 412, "Bookie 'rack' parameters are required");
     const struct broker_config *config = call->site->config;
@@ -103,16 +103,16 @@ static void post_rack(struct admin_call *call) {
         return admin_refuse(call, 412,
                             "Bookie 'rack' parameter is invalid, a rack is /NAME, or /ZONE/NAME "
                             "with bookkeeperClientRegionawarePolicyEnabled=true");
-    if (admin_path(call, "/bookies")) admin_update_or_create(call, rack_set, admin_finish);
+    if (admin_path_set(call, "/bookies")) admin_update_or_create(call, rack_set, admin_finish);
 }
 
 // QUOTAS, whose records are read, written and deleted as a whole
 
 static bool record_path(struct admin_call *call) {
     if (!rt_http_param(call->http, "bundle"))
-        return admin_path(call, "/loadbalance/resource-quota/default");
-    return admin_path(call, "/loadbalance/resource-quota/%s/%s/%s", admin_param(call, "tenant"),
-                      admin_param(call, "namespace"), admin_param(call, "bundle"));
+        return admin_path_set(call, "/loadbalance/resource-quota/default");
+    return admin_path_set(call, "/loadbalance/resource-quota/%s/%s/%s", admin_param(call, "tenant"),
+                          admin_param(call, "namespace"), admin_param(call, "bundle"));
 }
 
 static void record_read(struct admin_call *call, rt_err err) {
@@ -142,7 +142,7 @@ static bool record_merge(struct admin_call *call, json_t *record) {
 }
 
 static void put_record(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!json_is_object(call->body))
         return admin_refuse(call, 412, "The body must be a JSON object");
     if (record_path(call)) admin_update_or_create(call, record_merge, admin_finish);

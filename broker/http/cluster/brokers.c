@@ -89,7 +89,7 @@ static void get_internal(struct admin_call *call) {
 }
 
 static void backlogs_check(struct admin_call *call) {
-    broker_upkeep_backlogs(call->site->topics);
+    broker_upkeep_check_backlogs(call->site->topics);
 }
 
 static void get_backlog_check(struct admin_call *call) {
@@ -127,7 +127,7 @@ static void get_runtime(struct admin_call *call) {
     admin_reply_json(call, values);
 }
 
-static void values_read(struct admin_call *call, rt_err err) {
+static void on_values_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *values = err ? json_object() : admin_record(call);
     json_object_del(values, BROKER_FORMER_STORES);
@@ -135,7 +135,7 @@ static void values_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_values(struct admin_call *call) {
-    if (admin_path(call, "/admin/configuration")) admin_read(call, values_read);
+    if (admin_path_set(call, "/admin/configuration")) admin_read(call, on_values_read);
 }
 
 // Checks that the option is dynamic. Returns false after refusing the call, with `verb` in the
@@ -165,8 +165,8 @@ static bool value_set(struct admin_call *call, json_t *record) {
 
 // Returns whether the call sets another load manager, which would give bundles a second owner.
 static bool is_other_manager(struct admin_call *call) {
-    const char *own = broker_owners_transfer(call->site->owners) ? BROKER_EXTENSIBLE_MANAGER
-                                                                 : BROKER_MODULAR_MANAGER;
+    const char *own = broker_owners_can_transfer(call->site->owners) ? BROKER_EXTENSIBLE_MANAGER
+                                                                     : BROKER_MODULAR_MANAGER;
     return strcmp(admin_param(call, "name"), "loadManagerClassName") == 0 &&
            !rt_bytes_equal(admin_param_text(call, "value"), rt_bytes_of(own));
 }
@@ -192,7 +192,7 @@ static bool is_of_stores(const char *name) {
 }
 
 static void post_values(struct admin_call *call) {
-    if (admin_body(call)) admin_stores_change(call, json_incref(call->body), true);
+    if (admin_body_parse(call)) admin_stores_change(call, json_incref(call->body), true);
 }
 
 static void post_value(struct admin_call *call) {
@@ -205,7 +205,7 @@ static void post_value(struct admin_call *call) {
                             "The load manager cannot be changed while brokers run: a bundle could "
                             "get two owners. Stop all brokers and change their configuration");
     if (may_change(call, "update") && value_is_valid(call) &&
-        admin_path(call, "/admin/configuration"))
+        admin_path_set(call, "/admin/configuration"))
         admin_update_or_create(call, value_set, value_written);
 }
 
@@ -228,7 +228,7 @@ static void stores_reset(struct admin_call *call, const char *names) {
 static void delete_value(struct admin_call *call) {
     const char *name = admin_param(call, "name");
     if (is_of_stores(name) || strchr(name, ',')) return stores_reset(call, name);
-    if (may_change(call, "delete") && admin_path(call, "/admin/configuration"))
+    if (may_change(call, "delete") && admin_path_set(call, "/admin/configuration"))
         admin_update_or_create(call, value_remove, value_written);
 }
 

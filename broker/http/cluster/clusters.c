@@ -11,7 +11,7 @@ static const char *cluster_of(struct admin_call *call) {
 }
 
 static bool cluster_path(struct admin_call *call) {
-    return admin_path(call, "/admin/clusters/%s", cluster_of(call));
+    return admin_path_set(call, "/admin/clusters/%s", cluster_of(call));
 }
 
 static void cluster_finish(struct admin_call *call, rt_err err) {
@@ -32,7 +32,7 @@ static void clusters_listed(struct admin_call *call, rt_err err) {
 }
 
 static void list_clusters(struct admin_call *call) {
-    if (admin_path(call, "/admin/clusters")) admin_list(call, clusters_listed);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_listed);
 }
 
 // Members that a client has not set have Pulsar's defaults.
@@ -69,7 +69,7 @@ static void get_cluster(struct admin_call *call) {
 }
 
 static bool body_take(struct admin_call *call) {
-    if (!admin_body(call)) return false;
+    if (!admin_body_parse(call)) return false;
     if (json_is_object(call->body)) return true;
     admin_refuse(call, 400, "cluster data is required");
     return false;
@@ -146,7 +146,7 @@ static void policies_for_delete(struct admin_call *call, rt_err err) {
 
 static void cluster_for_delete(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    if (admin_path(call, "/admin/clusters/%s/namespaceIsolationPolicies", cluster_of(call)))
+    if (admin_path_set(call, "/admin/clusters/%s/namespaceIsolationPolicies", cluster_of(call)))
         admin_read(call, policies_for_delete);
 }
 
@@ -200,14 +200,16 @@ static void clusters_for_peers(struct admin_call *call, rt_err err) {
 }
 
 static void post_peers(struct admin_call *call) {
-    if (!admin_body(call) || (call->body && !admin_body_shape(call, &broker_value_texts))) return;
-    if (admin_path(call, "/admin/clusters")) admin_list(call, clusters_for_peers);
+    if (!admin_body_parse(call) ||
+        (call->body && !admin_body_shape_check(call, &broker_value_texts)))
+        return;
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_for_peers);
 }
 
 // MIGRATION to another cluster: broker/parts/replication/migration.h
 
 static bool migration_path(struct admin_call *call) {
-    return admin_path(call, "/admin/clusters/%s/policies", cluster_of(call));
+    return admin_path_set(call, "/admin/clusters/%s/policies", cluster_of(call));
 }
 
 static void migration_read(struct admin_call *call, rt_err err) {
@@ -258,8 +260,8 @@ static void post_migration(struct admin_call *call) {
 // FAILURE DOMAINS: one record for each
 
 static bool domain_path(struct admin_call *call) {
-    return admin_path(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call),
-                      admin_param(call, "name"));
+    return admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call),
+                          admin_param(call, "name"));
 }
 
 static void domain_refuse(struct admin_call *call, rt_err err) {
@@ -298,7 +300,7 @@ static void domains_next(struct admin_call *call) {
     size_t left = json_array_size(call->put);
     if (left == 0) return admin_reply_json(call, json_incref(call->body));
     const char *name = json_string_value(json_array_get(call->put, left - 1));
-    if (admin_path(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call), name))
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call), name))
         admin_read(call, domains_read);
 }
 
@@ -322,7 +324,7 @@ static void domains_listed(struct admin_call *call, rt_err err) {
 }
 
 static void get_domains(struct admin_call *call) {
-    if (admin_path(call, "/admin/clusters/%s/failureDomain", cluster_of(call)))
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain", cluster_of(call)))
         admin_list(call, domains_listed);
 }
 
@@ -335,8 +337,8 @@ static void other_next(struct admin_call *call) {
         if (domain_path(call)) admin_put(call, json_incref(call->body), admin_finish);
         return;
     }
-    if (admin_path(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call),
-                   call->spaces[call->space_at]))
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain/%s", cluster_of(call),
+                       call->spaces[call->space_at]))
         admin_read(call, other_read);
 }
 
@@ -375,7 +377,7 @@ static void others_listed(struct admin_call *call, rt_err err) {
 
 static void cluster_for_domain(struct admin_call *call, rt_err err) {
     if (!cluster_exists(call, err)) return;
-    if (admin_path(call, "/admin/clusters/%s/failureDomain", cluster_of(call)))
+    if (admin_path_set(call, "/admin/clusters/%s/failureDomain", cluster_of(call)))
         admin_list(call, others_listed);
 }
 

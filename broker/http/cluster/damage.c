@@ -25,7 +25,7 @@ static const char *id_print(const struct rt_damage *report, char id[ID_SIZE]) {
     return id;
 }
 
-static void known_put(json_t *out, const char *key, int64_t number) {
+static void number_put_if_known(json_t *out, const char *key, int64_t number) {
     if (number != RT_DAMAGE_UNKNOWN) field_int(out, key, (uint64_t)number);
 }
 
@@ -39,9 +39,9 @@ static json_t *report_json(struct admin_call *call, const struct rt_damage *repo
     field_text(out, "text", rt_bytes_of(report->text));
     if (report->topic[0] && strcmp(report->topic, ADMIN_DAMAGE_NO_TOPIC) != 0)
         field_text(out, "topic", rt_bytes_of(report->topic));
-    known_put(out, "ledger", report->entries.ledger);
-    known_put(out, "firstEntry", report->entries.first);
-    known_put(out, "lastEntry", report->entries.last);
+    number_put_if_known(out, "ledger", report->entries.ledger);
+    number_put_if_known(out, "firstEntry", report->entries.first);
+    number_put_if_known(out, "lastEntry", report->entries.last);
     return out;
 }
 
@@ -91,7 +91,7 @@ static bool reports_remove(struct admin_damage_request *request, struct rt_damag
 }
 
 static void post_acknowledge(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     const json_t *ids = json_object_get(call->body, "ids");
     bool is_valid = json_is_array(ids) && json_array_size(ids) <= RT_DAMAGE_REPORTS_MAX;
     for (size_t i = 0; is_valid && i < json_array_size(ids); i++)

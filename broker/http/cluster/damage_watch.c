@@ -159,8 +159,8 @@ static void record_read(struct admin_damage_watch *self) {
                        on_read);
 }
 
-static void on_surveyed(struct broker_metadata_survey *survey, json_t *servers,
-                        struct rt_bytes damage) {
+static void on_servers_queried(struct broker_metadata_survey *survey, json_t *servers,
+                               struct rt_bytes damage) {
     struct admin_damage_watch *self = rt_container_of(survey, struct admin_damage_watch, survey);
     json_decref(servers);
     self->surveyed = rt_bytes_of(rt_arena_text(&self->arena, damage));
@@ -199,7 +199,7 @@ struct admin_damage_watch *admin_damage_watch_open(const struct broker_admin_sit
     struct rt_buf labels = {0};
     self->site = site;
     self->access = &site->topics->storage->access;
-    self->survey.done = on_surveyed;
+    self->survey.done = on_servers_queried;
     rt_list_init(&self->waiting);
     rt_list_init(&self->requests);
     for (unsigned i = 0; i < RT_DAMAGE_KINDS; i++) {

@@ -109,8 +109,8 @@ static void amqp_complete(struct decision_call *self,
         access_request->topic = &self->topic;
 }
 
-static bool question_read(struct decision_call *self,
-                          struct broker_access_request *access_request) {
+static bool access_query_read(struct decision_call *self,
+                              struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
     const struct rt_bytes word = query_bytes(call, "resource");
     const enum broker_resource resource = broker_resource_named(word);
@@ -157,10 +157,10 @@ static const char *const mqtt_arguments[] = {"role", "action", "name", "client",
 static const struct admin_listener mqtt = {
     .name = "mqtt", .arguments = mqtt_arguments, .if_absent = "The broker is stopping"};
 
-static void on_space(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct decision_call *self = rt_container_of(call, struct decision_call, call);
     const char *role = admin_query(call, "role"), *host = admin_query(call, "host");
-    if (admin_space_err(call, err)) return admin_finish_space(call, err);
+    if (admin_namespace_err(call, err)) return admin_finish_namespace(call, err);
     struct broker_permit permit = {
         .auth = call->site->auth,
         .roles = {role && *role ? role : call->site->config->anonymous_role},
@@ -172,7 +172,7 @@ static void on_space(struct admin_call *call, rt_err err) {
     if (!*permit.roles[0] && call->site->config->authorizes) permit.roles[0] = NULL;
     if (host && *host && !broker_host_is_known(&permit.lists.host))
         return admin_refuse(call, 400, "The host is an IP address");
-    if (!question_read(self, &permit.access_request)) return;
+    if (!access_query_read(self, &permit.access_request)) return;
     if (permit.access_request.question.resource == BROKER_ON_MQTT &&
         broker_operator_door_find(call->site->service, mqtt.name))
         return admin_listener_ask(call, &mqtt);
@@ -180,7 +180,7 @@ static void on_space(struct admin_call *call, rt_err err) {
 }
 
 static void get_decision(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, on_space);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 static const struct admin_route routes[] = {

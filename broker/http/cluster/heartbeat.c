@@ -80,7 +80,7 @@ static void on_added(struct managed_add *add, rt_err err) {
     managed_lookup_start(&beat->lookup, beat->topic->log, add->ordinal, on_read);
 }
 
-static struct rt_slice entry_make(const struct broker_topic *topic) {
+static struct rt_slice entry_build(const struct broker_topic *topic) {
     uint64_t now_ms = broker_stats_now_ms(topic->topics);
     const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("healthcheck"),
                                                    .publish_time = now_ms};
@@ -102,7 +102,7 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (err) return beat_fail(beat, "load the topic of the health check", wait->why);
     beat->topic = wait->topic;
     broker_topic_hold(beat->topic);
-    beat->entry = entry_make(beat->topic);
+    beat->entry = entry_build(beat->topic);
     err = managed_ledger_append(beat->topic->log, &beat->add, beat->entry, on_added);
     if (err) beat_fail(beat, "store a message", rt_err_text(err));
 }

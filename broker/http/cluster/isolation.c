@@ -24,11 +24,11 @@ static const char *cluster_of(struct admin_call *call) {
 }
 
 static bool cluster_path(struct admin_call *call) {
-    return admin_path(call, "/admin/clusters/%s", cluster_of(call));
+    return admin_path_set(call, "/admin/clusters/%s", cluster_of(call));
 }
 
 static bool policies_path(struct admin_call *call) {
-    return admin_path(call, "/admin/clusters/%s/namespaceIsolationPolicies", cluster_of(call));
+    return admin_path_set(call, "/admin/clusters/%s/namespaceIsolationPolicies", cluster_of(call));
 }
 
 static void refuse_cluster(struct admin_call *call, rt_err err) {
@@ -44,24 +44,24 @@ static void refuse_policies(struct admin_call *call, rt_err err) {
                  cluster_of(call));
 }
 
-static void policies_read(struct admin_call *call, rt_err err) {
+static void on_policies_read(struct admin_call *call, rt_err err) {
     if (err) return refuse_policies(call, err);
     json_t *record = admin_record(call);
     if (record) admin_reply_json(call, record);
 }
 
-static void cluster_for_policies(struct admin_call *call, rt_err err) {
+static void on_cluster_for_policies(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND)
         return admin_refuse(call, 404, "Cluster %s does not exist.", cluster_of(call));
     if (err) return admin_refuse_err(call, err, NULL);
-    if (policies_path(call)) admin_read(call, policies_read);
+    if (policies_path(call)) admin_read(call, on_policies_read);
 }
 
 static void get_policies(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_policies);
+    if (cluster_path(call)) admin_read(call, on_cluster_for_policies);
 }
 
-static void policy_read(struct admin_call *call, rt_err err) {
+static void on_policy_read(struct admin_call *call, rt_err err) {
     if (err) return refuse_policies(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
@@ -74,13 +74,13 @@ static void policy_read(struct admin_call *call, rt_err err) {
     admin_reply_json(call, policy);
 }
 
-static void cluster_for_read(struct admin_call *call, rt_err err) {
+static void on_cluster_for_read(struct admin_call *call, rt_err err) {
     if (err) return refuse_cluster(call, err);
-    if (policies_path(call)) admin_read(call, policy_read);
+    if (policies_path(call)) admin_read(call, on_policy_read);
 }
 
 static void get_policy(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_read);
+    if (cluster_path(call)) admin_read(call, on_cluster_for_read);
 }
 
 // CHECKING a new policy, as strictly as Pulsar
@@ -177,7 +177,7 @@ static void patterns_choose(struct isolation_call *self, const json_t *old) {
     patterns_add(self, before, now, takes_all);
 }
 
-static bool is_unloaded(const struct isolation_call *self, const char *space) {
+static bool needs_unload(const struct isolation_call *self, const char *space) {
     for (size_t i = 0; i < self->pattern_count; i++) {
         if (broker_isolation_matches(self->patterns[i], rt_bytes_of(space))) return true;
     }
@@ -185,21 +185,21 @@ static bool is_unloaded(const struct isolation_call *self, const char *space) {
 }
 
 static void tenant_next(struct isolation_call *self);
-static void space_next(struct isolation_call *self);
+static void namespace_next(struct isolation_call *self);
 
 static void on_unloaded(struct admin_forward *forward) {
     if (!admin_forward_is_ok(forward) && forward->peer.status != 404)
         return admin_forward_refuse(forward);
-    space_next(isolation_of(forward->call));
+    namespace_next(isolation_of(forward->call));
 }
 
-static void space_next(struct isolation_call *self) {
+static void namespace_next(struct isolation_call *self) {
     struct admin_call *call = &self->call;
     const char *tenant = self->tenants[self->tenant - 1];
     while (self->space < call->space_count) {
         const char *name =
             rt_arena_print(call->arena, "%s/%s", tenant, call->spaces[self->space++]);
-        if (!is_unloaded(self, name)) continue;
+        if (!needs_unload(self, name)) continue;
         self->forward = (struct admin_forward){.done = on_unloaded};
         return admin_forward(call, &self->forward, admin_any_web_url(call->admin), "PUT",
                              rt_arena_print(call->arena, "/admin/v2/namespaces/%s/unload", name));
@@ -207,17 +207,17 @@ static void space_next(struct isolation_call *self) {
     tenant_next(self);
 }
 
-static void spaces_listed(struct admin_call *call, rt_err err) {
+static void namespaces_listed(struct admin_call *call, rt_err err) {
     struct isolation_call *self = isolation_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err) call->space_count = 0;
     self->space = 0;
-    space_next(self);
+    namespace_next(self);
 }
 
 static void tenant_next(struct isolation_call *self) {
     if (self->tenant == self->tenant_count) return admin_reply_empty(&self->call);
-    admin_list_spaces(&self->call, self->tenants[self->tenant++], spaces_listed);
+    admin_list_spaces(&self->call, self->tenants[self->tenant++], namespaces_listed);
 }
 
 static void tenants_listed(struct admin_call *call, rt_err err) {
@@ -243,20 +243,20 @@ static bool policy_change(struct admin_call *call, json_t *record) {
 static void policy_written(struct admin_call *call, rt_err err) {
     bool is_ours = strcmp(cluster_of(call), call->site->cluster) == 0;
     if (err || !is_ours || !isolation_of(call)->pattern_count) return admin_finish(call, err);
-    if (admin_path(call, "/admin/policies")) admin_list(call, tenants_listed);
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_listed);
 }
 
-static void cluster_for_policy(struct admin_call *call, rt_err err) {
+static void on_cluster_for_write(struct admin_call *call, rt_err err) {
     if (err) return refuse_cluster(call, err);
     if (policies_path(call)) admin_update_or_create(call, policy_change, policy_written);
 }
 
 static void post_policy(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!list_is_valid(call, "namespaces", false) || !list_is_valid(call, "primary", false) ||
         !list_is_valid(call, "secondary", true) || !failover_is_valid(call))
         return;
-    if (cluster_path(call)) admin_read(call, cluster_for_policy);
+    if (cluster_path(call)) admin_read(call, on_cluster_for_write);
 }
 
 // As in Pulsar, deleting a policy that does not exist succeeds.
@@ -265,13 +265,13 @@ static bool policy_remove(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void cluster_for_removal(struct admin_call *call, rt_err err) {
+static void on_cluster_for_removal(struct admin_call *call, rt_err err) {
     if (err) return refuse_cluster(call, err);
     if (policies_path(call)) admin_update_or_create(call, policy_remove, admin_finish);
 }
 
 static void delete_policy(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_removal);
+    if (cluster_path(call)) admin_read(call, on_cluster_for_removal);
 }
 
 // BROKERS and their policies
@@ -306,7 +306,7 @@ static json_t *broker_describe(struct admin_call *call, json_t *record, const ch
     return broker;
 }
 
-static void policies_for_brokers(struct admin_call *call, rt_err err) {
+static void on_policies_for_brokers(struct admin_call *call, rt_err err) {
     if (err) return refuse_policies(call, err);
     json_t *record = admin_record(call), *answer;
     if (!record) return;
@@ -324,13 +324,13 @@ static void policies_for_brokers(struct admin_call *call, rt_err err) {
     admin_reply_json(call, answer);
 }
 
-static void cluster_for_brokers(struct admin_call *call, rt_err err) {
+static void on_cluster_for_brokers(struct admin_call *call, rt_err err) {
     if (err) return refuse_cluster(call, err);
-    if (policies_path(call)) admin_read(call, policies_for_brokers);
+    if (policies_path(call)) admin_read(call, on_policies_for_brokers);
 }
 
 static void get_brokers(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_brokers);
+    if (cluster_path(call)) admin_read(call, on_cluster_for_brokers);
 }
 
 #define POLICIES "/admin/v2/clusters/:cluster/namespaceIsolationPolicies"

@@ -25,7 +25,7 @@ void admin_health_close(struct broker_admin *admin) {
     admin->health = NULL;
 }
 
-static void on_surveyed(struct admin_survey *survey, json_t *report) {
+static void on_metrics_report(struct admin_survey *survey, json_t *report) {
     struct broker_admin *admin = survey->admin;
     struct admin_health *self = admin->health;
     json_decref(self->report);
@@ -48,7 +48,7 @@ void admin_health_metrics_print(struct admin_call *call, struct rt_buf *out) {
     health_metrics_print(age_s < VALID_S ? self->report : NULL, admin->site->cluster, out);
     if (self->is_running || (self->report && age_s < INTERVAL_MIN_S)) return;
     self->is_running = true;
-    self->survey = (struct admin_survey){.admin = admin, .done = on_surveyed};
+    self->survey = (struct admin_survey){.admin = admin, .done = on_metrics_report};
     admin_survey_start(&self->survey);
 }
 
@@ -60,7 +60,7 @@ struct health_call {
     struct health_call *next;    // further calls that wait for the same survey
 };
 
-static void on_judged(struct admin_survey *survey, json_t *report) {
+static void on_health_report(struct admin_survey *survey, json_t *report) {
     struct health_call *self = rt_container_of(survey, struct health_call, survey);
     struct rt_buf text = {0};
     survey->done = NULL;
@@ -106,7 +106,7 @@ static void get_health(struct admin_call *call) {
     *survey = (struct admin_survey){.admin = call->admin,
                                     .authorization = rt_http_header(call->http, "Authorization"),
                                     .principal = rt_http_header(call->http, "X-Original-Principal"),
-                                    .done = on_judged};
+                                    .done = on_health_report};
     call->cancel = health_cancel;
     admin_survey_start(survey);
 }

@@ -45,11 +45,11 @@ static json_t *arguments_read(struct admin_call *call, const char *const *names)
     return arguments;
 }
 
-static void call_pass(struct admin_call *call, const char *space) {
+static void call_forward(struct admin_call *call, const char *space) {
     struct admin_listener_call *self = rt_container_of(call, struct admin_listener_call, call);
     const struct admin_route *route = call->route;
     if (admin_is_closing(call->admin)) return admin_refuse(call, 503, "The broker is stopping");
-    if (!self->listener->parses_bodies && !admin_body(call)) return;
+    if (!self->listener->parses_bodies && !admin_body_parse(call)) return;
     json_t *arguments = arguments_read(call, self->listener->arguments);
     if (!arguments) return;
     self->arguments = arguments;
@@ -71,21 +71,21 @@ static void call_pass(struct admin_call *call, const char *space) {
         on_answer(&self->passed, BROKER_MANAGE_UNSUPPORTED, self->listener->if_absent, NULL);
 }
 
-static const char *space_of(struct admin_call *call) {
+static const char *namespace_of(struct admin_call *call) {
     return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                           admin_param(call, "namespace"));
 }
 
-static void absence_tell(struct admin_call *call) {
+static void not_found_reply(struct admin_call *call) {
     if (rt_container_of(call, struct admin_listener_call, call)->is_being_deleted)
         return admin_refuse(call, 404, "The namespace is being deleted");
-    admin_finish_space(call, RT_ENOTFOUND);
+    admin_finish_namespace(call, RT_ENOTFOUND);
 }
 
 static void on_absence_permit(struct admin_call *call, rt_err err) {
-    if (err == RT_EACCESS) return call_pass(call, space_of(call));
+    if (err == RT_EACCESS) return call_forward(call, namespace_of(call));
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
-    absence_tell(call);
+    not_found_reply(call);
 }
 
 // Answers a call for a missing namespace. If only the listener checks permissions, a role without
@@ -94,29 +94,29 @@ static void on_absence_permit(struct admin_call *call, rt_err err) {
 static void absence_answer(struct admin_call *call, bool is_being_deleted) {
     const struct broker_access_request any = {.action = BROKER_LOOKUP, .accepts_any_topic = true};
     rt_container_of(call, struct admin_listener_call, call)->is_being_deleted = is_being_deleted;
-    if (call->route->need != ADMIN_KNOWN || admin_is_superuser(call)) return absence_tell(call);
+    if (call->route->need != ADMIN_KNOWN || admin_is_superuser(call)) return not_found_reply(call);
     admin_permit(call, rt_bytes_of(admin_param(call, "tenant")),
                  rt_bytes_of(admin_param(call, "namespace")), &any, on_absence_permit);
 }
 
 // Treats a namespace that is being deleted as missing, because a record written during the deletion
 // would outlast it.
-static void space_read(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND) return absence_answer(call, false);
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     json_decref(record);
     if (is_deleted) return absence_answer(call, true);
-    call_pass(call, space_of(call));
+    call_forward(call, namespace_of(call));
 }
 
 void admin_listener_ask(struct admin_call *call, const struct admin_listener *listener) {
     rt_container_of(call, struct admin_listener_call, call)->listener = listener;
-    if (!strstr(call->route->pattern, ":namespace")) return call_pass(call, NULL);
+    if (!strstr(call->route->pattern, ":namespace")) return call_forward(call, NULL);
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "Namespace name is not valid");
-    if (admin_space_path(call)) admin_read(call, space_read);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }

@@ -8,15 +8,15 @@ struct asking {
     struct broker_metadata_survey survey;
 };
 
-static void on_surveyed(struct broker_metadata_survey *survey, json_t *servers,
-                        struct rt_bytes damage) {
+static void on_servers_queried(struct broker_metadata_survey *survey, json_t *servers,
+                               struct rt_bytes damage) {
     (void)damage;
     admin_reply_json(&rt_container_of(survey, struct asking, survey)->call, servers);
 }
 
 static void get_servers(struct admin_call *call) {
     struct asking *self = rt_container_of(call, struct asking, call);
-    self->survey.done = on_surveyed;
+    self->survey.done = on_servers_queried;
     broker_metadata_survey_start(&self->survey, call->site->service);
 }
 

@@ -60,8 +60,8 @@ static void on_scanned(struct offload_scan *scan, rt_err err) {
 static void on_policies(struct admin_call *call, rt_err err) {
     struct scan_call *self = rt_container_of(call, struct scan_call, call);
     const struct managed_context *context = &call->site->topics->storage->context;
-    err = admin_space_err(call, err);
-    if (err) return admin_finish_space(call, err);
+    err = admin_namespace_err(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = call->steps.record.data.size ? admin_record(call) : json_object();
     if (!record) return;
     const struct offload_layers layers = {.space = record,
@@ -78,7 +78,7 @@ static void on_policies(struct admin_call *call, rt_err err) {
 }
 
 static void get_objects(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, on_policies);
+    if (admin_namespace_path_set(call)) admin_read(call, on_policies);
 }
 
 static void delete_orphans(struct admin_call *call) {

@@ -28,7 +28,7 @@ static const char *const shared_keys[] = {"geminga.backupUrl",
                                           "authenticationEnabled",
                                           "authorizationEnabled"};
 
-static bool is_shared(const char *key) {
+static bool is_cluster_wide_key(const char *key) {
     for (size_t i = 0; i < sizeof(shared_keys) / sizeof(shared_keys[0]); i++) {
         if (strcmp(shared_keys[i], key) == 0) return true;
     }
@@ -40,7 +40,7 @@ static json_t *settings_of(const struct broker_config *config) {
     struct rt_buf text = {0};
     for (size_t i = 0; i < broker_options.count; i++) {
         const struct rt_option *option = &broker_options.options[i];
-        if (!is_shared(option->name)) continue;
+        if (!is_cluster_wide_key(option->name)) continue;
         rt_buf_clear(&text);
         rt_config_get_shown(option, config, &text);
         field_text(settings, option->name, text.size ? rt_buf_bytes(&text) : RT_BYTES("", 0));
@@ -71,7 +71,7 @@ void admin_protection_describe(struct admin_call *call, json_t *view) {
 
 // TOPICS
 
-static json_t *member_need(json_t *object, const char *key) {
+static json_t *member_ensure(json_t *object, const char *key) {
     if (!json_object_get(object, key)) json_object_set_new(object, key, json_object());
     return json_object_get(object, key);
 }
@@ -88,27 +88,27 @@ static void topic_count(json_t *sum, const struct broker_topic *topic, const cha
 }
 
 void admin_view_count_topic(json_t *view, const char *member, const struct broker_topic *topic) {
-    topic_count(member_need(view, member), topic, NULL, 0);
+    topic_count(member_ensure(view, member), topic, NULL, 0);
 }
 
-static void replicator_look(json_t *view, const struct broker_subscription *cursor) {
+static void replicator_check(json_t *view, const struct broker_subscription *cursor) {
     const char *cluster = broker_replication_cluster(cursor);
     struct broker_replication_view state;
     if (!cluster || !broker_replication_view(cursor, &state)) return;
     if (state.held_up_ns)
-        topic_count(member_need(member_need(view, "heldUpReplication"), cluster), cursor->topic,
+        topic_count(member_ensure(member_ensure(view, "heldUpReplication"), cluster), cursor->topic,
                     state.trouble, state.held_up_ns / RT_NS_PER_S);
     else if (state.delay_s)
-        topic_count(member_need(member_need(view, "lateReplication"), cluster), cursor->topic, NULL,
-                    state.delay_s);
+        topic_count(member_ensure(member_ensure(view, "lateReplication"), cluster), cursor->topic,
+                    NULL, state.delay_s);
 }
 
 void admin_protection_add_topic(json_t *view, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
     const char *limit = broker_backlog_limit_reached(topic);
     const char *failure = broker_offload_failure(topic);
-    if (limit) topic_count(member_need(view, "refusingTopics"), topic, limit, 0);
-    if (failure) topic_count(member_need(view, "failingOffloads"), topic, failure, 0);
+    if (limit) topic_count(member_ensure(view, "refusingTopics"), topic, limit, 0);
+    if (failure) topic_count(member_ensure(view, "failingOffloads"), topic, failure, 0);
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next)
-        replicator_look(view, at);
+        replicator_check(view, at);
 }

@@ -55,7 +55,7 @@ bool admin_topic_is_stalled(const struct broker_topic *topic) {
            managed_ledger_stalled_ns(topic->log) >= STALLED_MS * RT_NS_PER_MS;
 }
 
-static void record_look(struct view *self, const struct broker_topic *topic) {
+static void record_size_check(struct view *self, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
     unsigned percent = managed_ledger_record_percent(topic->log);
     if (percent < MANAGED_RECORD_LARGE_PERCENT) return;
@@ -74,7 +74,7 @@ static void records_describe(struct view *self) {
     json_object_set_new(self->answer, "largeRecords", records);
 }
 
-static void absence_look(struct view *self, const struct broker_topic *topic) {
+static void waiting_readers_check(struct view *self, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
     const struct managed_absence *absence = managed_ledger_absence(topic->log);
     if (!absence || self->awaiting_count++) return;
@@ -90,13 +90,13 @@ static void absences_describe(struct view *self) {
     json_object_set_new(self->answer, "waitingReaders", waiting);
 }
 
-static void topics_look(struct admin_call *call) {
+static void topics_check(struct admin_call *call) {
     struct view *self = view_of(call);
     for (struct broker_topic *topic = call->site->topics->items; topic; topic = topic->hh.next) {
         if (admin_topic_is_stalled(topic) && self->stalled_count++ == 0)
             self->stalled_topic = rt_arena_text(call->arena, topic->name.full);
-        record_look(self, topic);
-        absence_look(self, topic);
+        record_size_check(self, topic);
+        waiting_readers_check(self, topic);
         admin_protection_add_topic(self->answer, topic);
         admin_strain_add_topic(self->answer, topic);
     }
@@ -124,14 +124,14 @@ static void view_reply(struct admin_call *call) {
 
 // SERVERS. The view maps each server's name to whether it has answered.
 
-static void part_end(struct view *self) {
+static void query_end(struct view *self) {
     if (--self->left) return;
     rt_timer_cancel(&self->timeout);
-    admin_visit_all(&self->call, topics_look, view_reply);
+    admin_visit_all(&self->call, topics_check, view_reply);
 }
 
-static void on_surveyed(struct broker_metadata_survey *survey, json_t *servers,
-                        struct rt_bytes damage) {
+static void on_servers_queried(struct broker_metadata_survey *survey, json_t *servers,
+                               struct rt_bytes damage) {
     struct view *self = rt_container_of(survey, struct view, survey);
     const json_t *server;
     size_t i = 0;
@@ -141,7 +141,7 @@ static void on_surveyed(struct broker_metadata_survey *survey, json_t *servers,
                         rt_json_text_of(server, "server"), json_object_get(server, "isRunning"));
     }
     json_decref(servers);
-    part_end(self);
+    query_end(self);
 }
 
 static void on_info(struct bookies_op *op, enum bookies_result result,
@@ -150,7 +150,7 @@ static void on_info(struct bookies_op *op, enum bookies_result result,
     (void)answer;
     bookie->is_asked = false;
     field_bool(json_object_get(bookie->view->answer, "bookies"), bookie->id, result == BOOKIES_OK);
-    part_end(bookie->view);
+    query_end(bookie->view);
 }
 
 static void on_timeout(struct rt_timer *timer) {
@@ -161,7 +161,7 @@ static void on_timeout(struct rt_timer *timer) {
     }
 }
 
-static void bookies_ask(struct view *self) {
+static void bookies_query(struct view *self) {
     const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
     struct ledger_access *access = access_of(self);
     self->bookie_count = bookie_registry_count(access->registry);
@@ -199,11 +199,11 @@ static void get_reachability(struct admin_call *call) {
     json_object_set_new(self->answer, "metadataServers", json_object());
     json_object_set_new(self->answer, "bookies", json_object());
     self->left = 1;
-    self->survey.done = on_surveyed;
+    self->survey.done = on_servers_queried;
     broker_metadata_survey_start(&self->survey, call->site->service);
     rt_timer_init(&self->timeout, rt_http_loop(call->http), on_timeout, "admin.reachability");
     rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
-    bookies_ask(self);
+    bookies_query(self);
 }
 
 static const struct admin_route routes[] = {

@@ -10,12 +10,12 @@ struct group_call {
     char **tenants;
     size_t tenant_count, tenant, space;
 };
-static struct group_call *own_of(struct admin_call *call) {
+static struct group_call *group_call_of(struct admin_call *call) {
     return rt_container_of(call, struct group_call, call);
 }
 
 static bool group_path(struct admin_call *call) {
-    return admin_path(call, "/admin/resourcegroups/%s", admin_param(call, "group"));
+    return admin_path_set(call, "/admin/resourcegroups/%s", admin_param(call, "group"));
 }
 
 static void group_finish(struct admin_call *call, rt_err err) {
@@ -31,17 +31,17 @@ static void groups_listed(struct admin_call *call, rt_err err) {
 }
 
 static void list_groups(struct admin_call *call) {
-    if (admin_path(call, "/admin/resourcegroups")) admin_list(call, groups_listed);
+    if (admin_path_set(call, "/admin/resourcegroups")) admin_list(call, groups_listed);
 }
 
-static void group_read(struct admin_call *call, rt_err err) {
+static void on_group_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "ResourceGroup does not exist");
     json_t *record = admin_record(call);
     if (record) admin_reply_json(call, record);
 }
 
 static void get_group(struct admin_call *call) {
-    if (group_path(call)) admin_read(call, group_read);
+    if (group_path(call)) admin_read(call, on_group_read);
 }
 
 // CREATING AND CHANGING. Rates that a new group does not set are -1, which is no limit. Rates that
@@ -64,20 +64,20 @@ static bool rates_merge(struct admin_call *call, json_t *record) {
 }
 
 static void put_group(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!json_is_object(call->body))
         return admin_refuse(call, 412, "The body must be a JSON object");
-    if (admin_body_shape(call, &shape) && group_path(call))
+    if (admin_body_shape_check(call, &shape) && group_path(call))
         admin_update_or_create(call, rates_merge, admin_finish);
 }
 
 // DELETING. Reads all namespaces first, because one that uses the group would lose its limit.
 
 static void tenant_next(struct group_call *own);
-static void space_next(struct group_call *own);
+static void namespace_next(struct group_call *own);
 
-static void space_read(struct admin_call *call, rt_err err) {
-    struct group_call *own = own_of(call);
+static void on_namespace_read(struct admin_call *call, rt_err err) {
+    struct group_call *own = group_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *record = err ? json_object() : admin_record(call);
     if (!record) return;
@@ -85,33 +85,33 @@ static void space_read(struct admin_call *call, rt_err err) {
     bool is_used = group && strcmp(group, admin_param(call, "group")) == 0;
     json_decref(record);
     if (is_used) return admin_refuse(call, 412, "ResourceGroup is in use");
-    space_next(own);
+    namespace_next(own);
 }
 
-static void space_next(struct group_call *own) {
+static void namespace_next(struct group_call *own) {
     struct admin_call *call = &own->call;
     if (own->space == call->space_count) return tenant_next(own);
-    if (admin_path(call, "/admin/policies/%s/%s", own->tenants[own->tenant - 1],
-                   call->spaces[own->space++]))
-        admin_read(call, space_read);
+    if (admin_path_set(call, "/admin/policies/%s/%s", own->tenants[own->tenant - 1],
+                       call->spaces[own->space++]))
+        admin_read(call, on_namespace_read);
 }
 
-static void spaces_listed(struct admin_call *call, rt_err err) {
+static void namespaces_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err) call->space_count = 0;
-    own_of(call)->space = 0;
-    space_next(own_of(call));
+    group_call_of(call)->space = 0;
+    namespace_next(group_call_of(call));
 }
 
 static void tenant_next(struct group_call *own) {
     struct admin_call *call = &own->call;
     if (own->tenant < own->tenant_count)
-        return admin_list_spaces(call, own->tenants[own->tenant++], spaces_listed);
+        return admin_list_spaces(call, own->tenants[own->tenant++], namespaces_listed);
     if (group_path(call)) admin_delete(call, group_finish);
 }
 
 static void tenants_listed(struct admin_call *call, rt_err err) {
-    struct group_call *own = own_of(call);
+    struct group_call *own = group_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     own->tenant_count = err ? 0 : call->steps.record.name_count;
     own->tenants = rt_arena_zero(call->arena, own->tenant_count + 1, sizeof(char *));
@@ -120,13 +120,13 @@ static void tenants_listed(struct admin_call *call, rt_err err) {
     tenant_next(own);
 }
 
-static void group_for_delete(struct admin_call *call, rt_err err) {
+static void on_group_for_delete(struct admin_call *call, rt_err err) {
     if (err) return group_finish(call, err);
-    if (admin_path(call, "/admin/policies")) admin_list(call, tenants_listed);
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_listed);
 }
 
 static void delete_group(struct admin_call *call) {
-    if (group_path(call)) admin_read(call, group_for_delete);
+    if (group_path(call)) admin_read(call, on_group_for_delete);
 }
 
 #define G "/admin/v2/resourcegroups"

@@ -109,12 +109,12 @@ static void on_replaced(struct meta_record_op *op, rt_err err) {
     meta_record_create(self->records, op, self->path, RT_BYTES_LITERAL("{}"), on_enlisted);
 }
 
-static void place_take(struct admin_roster *self) {
+static void old_entry_replace(struct admin_roster *self) {
     if (!self->replaced) return on_replaced(&self->op, RT_OK);
     meta_record_delete(self->records, &self->op, rt_bytes_of(self->replaced), -1, on_replaced);
 }
 
-static void place_seek(struct admin_roster *self);
+static void candidate_next(struct admin_roster *self);
 
 // Prefers to replace the roster entry of a stopped broker, so that a rolling update hides no
 // missing broker.
@@ -122,11 +122,11 @@ static void on_candidate(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
     if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlisted(op, err);
     if (!err) self->replaced = self->candidate;
-    if (!err && !rt_bytes_equal(op->data, RT_BYTES_LITERAL("{}"))) return place_take(self);
-    place_seek(self);
+    if (!err && !rt_bytes_equal(op->data, RT_BYTES_LITERAL("{}"))) return old_entry_replace(self);
+    candidate_next(self);
 }
 
-static void place_seek(struct admin_roster *self) {
+static void candidate_next(struct admin_roster *self) {
     struct rt_buf name = {0};
     self->candidate = NULL;
     while (!self->candidate && self->name_count) {
@@ -136,7 +136,7 @@ static void place_seek(struct admin_roster *self) {
         if (!is_registered(self->admin, id)) self->candidate = path_of(id, &self->arena);
     }
     rt_buf_fini(&name);
-    if (!self->candidate) return place_take(self);
+    if (!self->candidate) return old_entry_replace(self);
     meta_record_read(self->records, &self->op, rt_bytes_of(self->candidate), &self->arena, NULL,
                      on_candidate);
 }
@@ -147,7 +147,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     self->names = op->names;
     self->name_count = err ? 0 : op->name_count;
     self->replaced = NULL;
-    place_seek(self);
+    candidate_next(self);
 }
 
 static void on_written(struct meta_record_op *op, rt_err err) {
@@ -198,7 +198,7 @@ struct absent_call {
 
 static void absent_next(struct admin_call *call);
 
-static void absent_read(struct admin_call *call, rt_err err) {
+static void on_absent_read(struct admin_call *call, rt_err err) {
     struct absent_call *self = rt_container_of(call, struct absent_call, call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *record = err ? NULL : admin_record(call);
@@ -223,7 +223,7 @@ static void absent_next(struct admin_call *call) {
            is_registered(call->admin, id))
         json_array_remove(call->result, next);
     if (!id) return admin_reply_json(call, json_incref(call->result));
-    if (admin_path(call, "%s", path_of(id, call->arena))) admin_read(call, absent_read);
+    if (admin_path_set(call, "%s", path_of(id, call->arena))) admin_read(call, on_absent_read);
 }
 
 static void absent_listed(struct admin_call *call, rt_err err) {
@@ -235,7 +235,7 @@ static void absent_listed(struct admin_call *call, rt_err err) {
 static void get_absent(struct admin_call *call) {
     if (!broker_owners_peers(call->site->owners)->is_known)
         return admin_refuse(call, 503, "The other brokers are not known yet");
-    if (admin_path(call, ROSTER_PATH)) admin_list(call, absent_listed);
+    if (admin_path_set(call, ROSTER_PATH)) admin_list(call, absent_listed);
 }
 
 static void absent_deleted(struct admin_call *call, rt_err err) {
@@ -246,7 +246,7 @@ static void absent_deleted(struct admin_call *call, rt_err err) {
 static void delete_absent(struct admin_call *call) {
     const char *id = admin_param(call, "broker");
     if (is_registered(call->admin, id)) return admin_refuse(call, 409, "This broker is registered");
-    if (admin_path(call, "%s", path_of(id, call->arena))) admin_delete(call, absent_deleted);
+    if (admin_path_set(call, "%s", path_of(id, call->arena))) admin_delete(call, absent_deleted);
 }
 
 static const struct admin_route routes[] = {

@@ -98,20 +98,20 @@ static bool record_change(struct admin_call *call, json_t *record) {
 // THE TRIAL ON ALL BROKERS, one after the other
 
 // The error is ignored: a witness object that stays in the store does no harm.
-static void on_cleared(struct store_trial *trial, rt_err err) {
+static void on_last_trial_done(struct store_trial *trial, rt_err err) {
     struct stores_call *self = rt_container_of(trial, struct stores_call, trial);
     (void)err;
     if (self->refusal.text[0])
         admin_refuse(&self->call, 412, "Nothing was changed: on the broker %s: %s", self->asked,
                      self->refusal.text);
-    else if (admin_path(&self->call, BROKER_DYNAMIC_PATH))
+    else if (admin_path_set(&self->call, BROKER_DYNAMIC_PATH))
         admin_update_or_create(&self->call, record_change, on_stored);
 }
 
 static void trials_end(struct stores_call *self, const char *refusal) {
     rt_why_write(&self->refusal, "%s", refusal);
     self->trial.kinds = self->trial.witnessed;
-    trial_start(self, STORE_TRIAL_LAST, on_cleared);
+    trial_start(self, STORE_TRIAL_LAST, on_last_trial_done);
 }
 
 static void broker_next(struct stores_call *self);
@@ -136,7 +136,7 @@ static void on_answer(struct admin_call *call, const char *refusal, struct rt_by
     broker_next(self);
 }
 
-static void broker_ask(struct stores_call *self, const struct broker_peer *peer) {
+static void trial_request_send(struct stores_call *self, const struct broker_peer *peer) {
     struct admin_call *call = &self->call;
     struct broker_urls urls;
     struct rt_buf text = {0};
@@ -165,7 +165,7 @@ static void broker_next(struct stores_call *self) {
     for (const struct broker_peer *peer = peers->items; peer; peer = peer->hh.next) {
         if (peer->is_listed && !peer->is_former &&
             !json_object_get(state_of(&self->call, "asked"), peer->id))
-            return broker_ask(self, peer);
+            return trial_request_send(self, peer);
     }
     trials_end(self, "");
 }
@@ -191,7 +191,7 @@ static void on_folder(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && offload_folder_is_used(call->steps.record.data))
         stores_call_of(call)->trial.used |= BROKER_OFFLOAD_PLACE;
-    if (admin_path(call, "%s/INSTANCEID", broker_config_ledgers(call->site->config)))
+    if (admin_path_set(call, "%s/INSTANCEID", broker_config_ledgers(call->site->config)))
         admin_read(call, on_instance);
 }
 
@@ -215,11 +215,11 @@ static void on_record(struct admin_call *call, rt_err err) {
     const char *path = offload_folder_record_path(
         text_after(call, "fileSystemURI", call->site->files->offload.folder), call->arena);
     if (!path) return on_folder(call, RT_ENOTFOUND);
-    if (admin_path(call, "%s", path)) admin_read(call, on_folder);
+    if (admin_path_set(call, "%s", path)) admin_read(call, on_folder);
 }
 
-static rt_err change_take(struct stores_call *self, const char *name, json_t *value,
-                          struct rt_why *why) {
+static rt_err change_add(struct stores_call *self, const char *name, json_t *value,
+                         struct rt_why *why) {
     const struct rt_option *option = rt_config_option(&broker_options, name);
     const char *text = json_string_value(value);
     if (!broker_store_option_kind(option))
@@ -249,11 +249,11 @@ void admin_stores_change(struct admin_call *call, json_t *wanted, bool explains)
                      ? RT_OK
                      : rt_why_set(&why, RT_EINVAL, "give an object with keys and their values");
     json_object_foreach(wanted, name, value) {
-        if (!err) err = change_take(self, name, value, &why);
+        if (!err) err = change_add(self, name, value, &why);
     }
     json_decref(wanted);
     if (err) return admin_refuse(call, 412, "Invalid dynamic-config value: %s", why.text);
-    if (admin_path(call, BROKER_DYNAMIC_PATH)) admin_read(call, on_record);
+    if (admin_path_set(call, BROKER_DYNAMIC_PATH)) admin_read(call, on_record);
 }
 
 // THE TRIAL FOR ANOTHER BROKER
@@ -270,7 +270,7 @@ void admin_stores_try(struct admin_call *call) {
     json_t *values = NULL;
     json_int_t witness = 0;
     int kinds = 0;
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!call->body ||
         json_unpack(call->body, "{s:o, s:i, s:I}", "values", &values, "kinds", &kinds, "witness",
                     &witness) ||

@@ -28,28 +28,28 @@ static void round_plan(struct admin_survey *self) {
     self->done(self, self->is_canceled ? NULL : report);
 }
 
-static void part_end(struct admin_survey *self) {
+static void request_end(struct admin_survey *self) {
     if (--self->left == 0) round_plan(self);
 }
 
-static void answer_take(struct admin_survey_request *request, int status, struct rt_bytes body) {
+static void reply_store(struct admin_survey_request *request, int status, struct rt_bytes body) {
     request->is_open = false;
     request->question->status = status;
     if (status == 200 && rt_json_parse(body, &request->question->answer, NULL))
         request->question->answer = NULL;
-    part_end(request->survey);
+    request_end(request->survey);
 }
 
 static void on_own_answer(struct rt_http_inner *inner, int status, struct rt_bytes body) {
-    answer_take(rt_container_of(inner, struct admin_survey_request, inner), status, body);
+    reply_store(rt_container_of(inner, struct admin_survey_request, inner), status, body);
 }
 
 static void on_peer_answer(struct broker_peer_request *peer) {
-    answer_take(rt_container_of(peer, struct admin_survey_request, peer), peer->status, peer->body);
+    reply_store(rt_container_of(peer, struct admin_survey_request, peer), peer->status, peer->body);
 }
 
 // Returns false if the broker has no address.
-static bool peer_ask(struct admin_survey *self, struct admin_survey_request *request) {
+static bool peer_query(struct admin_survey *self, struct admin_survey_request *request) {
     const struct broker_peer_client *client = admin_peers(self->admin);
     const json_t *record = request->question->record;
     const struct broker_urls urls = {.web = rt_json_text_of(record, "webServiceUrl"),
@@ -78,10 +78,10 @@ static void round_begin(struct admin_survey *self) {
         request->inner.done = on_own_answer;
         if (!request->question->broker)
             rt_http_inner_get(&request->inner, self->admin->ports[0].http, request->question->path);
-        request->is_open = !request->question->broker || peer_ask(self, request);
+        request->is_open = !request->question->broker || peer_query(self, request);
         self->left += request->is_open;
     }
-    part_end(self);
+    request_end(self);
 }
 
 static void round_give_up(struct admin_survey *self) {
@@ -98,7 +98,7 @@ static void round_give_up(struct admin_survey *self) {
             self->left--;
         }
     }
-    part_end(self);
+    request_end(self);
 }
 
 static void on_timer(struct rt_timer *timer) {

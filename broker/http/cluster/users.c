@@ -51,7 +51,7 @@ static json_t *rules_show(struct admin_call *call, const struct broker_entry *en
     return shown;
 }
 
-static void unknown_refuse(struct admin_call *call, rt_err err) {
+static void table_error_refuse(struct admin_call *call, rt_err err) {
     if (err == RT_EUNREACHABLE) return admin_refuse(call, 503, "The broker is starting");
     admin_refuse(call, 500, "A record of users or rules is damaged; the broker's log names it");
 }
@@ -83,7 +83,7 @@ static void page_reply(struct admin_call *call, enum broker_table_kind kind, con
     if (!err && last) json_object_set_new(page, "next", rt_json_text(last->key));
     if (!err || err == RT_ENOTFOUND) return admin_reply_json(call, page);
     json_decref(page);
-    unknown_refuse(call, err);
+    table_error_refuse(call, err);
 }
 
 static void list_users(struct admin_call *call) {
@@ -106,13 +106,13 @@ static void get_user(struct admin_call *call) {
         broker_tables_find(broker_auth_tables(call->site->auth), BROKER_TABLE_USERS,
                            RT_BYTES("", 0), rt_bytes_of(admin_param(call, "user")), &entry);
     if (err == RT_ENOTFOUND) return admin_refuse(call, 404, "The user does not exist");
-    if (err) return unknown_refuse(call, err);
+    if (err) return table_error_refuse(call, err);
     admin_reply_json(call, user_show(call, entry));
 }
 
-static void on_space(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     const char *only = admin_query(call, "principal");
-    if (admin_space_err(call, err)) return admin_finish_space(call, err);
+    if (admin_namespace_err(call, err)) return admin_finish_namespace(call, err);
     page_reply(call, BROKER_TABLE_RULES,
                rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                               admin_param(call, "namespace")),
@@ -120,14 +120,14 @@ static void on_space(struct admin_call *call, rt_err err) {
 }
 
 static void list_rules(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, on_space);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 // EDITING. The call's body has the edits.
 
 // Sets the audit detail: the first entries that have changed, which members their edits have, and
 // the rules.
-static void audit_note(struct admin_call *call, const json_t *results) {
+static void audit_detail_set(struct admin_call *call, const json_t *results) {
     struct rt_buf text = {0};
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(results); i++) {
@@ -156,7 +156,7 @@ static void audit_note(struct admin_call *call, const json_t *results) {
 
 static void on_edited(struct admin_call *call, const struct broker_manage_result *result) {
     if (admin_manage_has_failed(call, result)) return;
-    audit_note(call, result->value);
+    audit_detail_set(call, result->value);
     admin_reply_json(call, json_incref(result->value));
 }
 
@@ -187,7 +187,7 @@ static void on_user_edited(struct admin_call *call, const struct broker_manage_r
     if (error)
         return admin_refuse(
             call, error == BROKER_MANAGE_INVALID ? 400 : broker_manage_status(error), "%s", reason);
-    audit_note(call, result->value);
+    audit_detail_set(call, result->value);
     admin_reply_json(call, json_incref(own));
 }
 
@@ -205,11 +205,11 @@ static void edits_run(struct admin_call *call, enum broker_manage_action action,
 }
 
 static void edit_users(struct admin_call *call) {
-    if (admin_body(call)) edits_run(call, BROKER_MANAGE_EDIT_USERS, on_edited);
+    if (admin_body_parse(call)) edits_run(call, BROKER_MANAGE_EDIT_USERS, on_edited);
 }
 
 static void edit_rules(struct admin_call *call) {
-    if (admin_body(call)) edits_run(call, BROKER_MANAGE_EDIT_RULES, on_edited);
+    if (admin_body_parse(call)) edits_run(call, BROKER_MANAGE_EDIT_RULES, on_edited);
 }
 
 static void user_edit(struct admin_call *call) {
@@ -224,7 +224,7 @@ static void put_user(struct admin_call *call) {
     if (!user_may_be_named(call)) return;
     if (rt_http_body(call->http).size > USER_BODY_BYTES_MAX)
         return admin_refuse(call, 413, "The body is too large for a user");
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!json_is_object(call->body)) return admin_refuse(call, 400, "The body is a JSON object");
     user_edit(call);
 }

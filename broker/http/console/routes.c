@@ -9,7 +9,7 @@
 #include "broker/parts/queues/shared/stats.h"
 #include "runtime/digest/crc32c.h"
 
-static bool is_known(const struct admin_call *call, const char *etag) {
+static bool etag_matches(const struct admin_call *call, const char *etag) {
     const char *known = rt_http_header(call->http, "if-none-match");
     return known && strstr(known, etag);
 }
@@ -21,7 +21,7 @@ static void file_reply(struct admin_call *call, const struct console_file *file)
              rt_crc32c(0, RT_BYTES(file->data, file->size)));
     rt_http_reply_header(request, "ETag", etag);
     rt_http_reply_header(request, "Cache-Control", "no-cache");
-    if (is_known(call, etag)) return rt_http_reply(request, 304, NULL, RT_BYTES("", 0));
+    if (etag_matches(call, etag)) return rt_http_reply(request, 304, NULL, RT_BYTES("", 0));
     rt_http_reply_header(request, "Content-Security-Policy", console_policy);
     rt_http_reply_header(request, "X-Content-Type-Options", "nosniff");
     rt_http_reply_header(request, "Referrer-Policy", "no-referrer");

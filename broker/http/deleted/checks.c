@@ -21,9 +21,9 @@ static bool is_dry_run(struct deleted_call *self) {
     return value && strcmp(value, "false") != 0;
 }
 
-static void return_start(struct deleted_call *self) {
+static void restore_or_report(struct deleted_call *self) {
     struct admin_call *call = &self->call;
-    if (!is_dry_run(self)) return deleted_return_start(self);
+    if (!is_dry_run(self)) return deleted_restore_start(self);
     admin_reply_json(call, json_pack("{so sO}", "topic", rt_json_text(self->target.full), "notes",
                                      json_object_get(call->result, "notes")));
 }
@@ -38,35 +38,36 @@ static uint32_t logs_wanted(const struct deleted_call *self) {
 static void on_claimed(void *owner, rt_err err, const char *why) {
     struct deleted_call *self = owner;
     if (err) return admin_refuse(&self->call, err == RT_EACCESS ? 412 : 503, "%s", why);
-    deleted_return_start(self);
+    deleted_restore_start(self);
 }
 
-static void tenant_room_claim(struct deleted_call *self) {
+static void tenant_capacity_claim(struct deleted_call *self) {
     struct rt_loop *loop = self->call.site->topics->loop;
     if (is_dry_run(self) || !broker_tenant_limits_topics(loop, &self->target))
-        return return_start(self);
+        return restore_or_report(self);
     broker_tenant_claim_topics(loop, self->target.tenant, logs_wanted(self),
                                self->call.steps.is_stopping, self, on_claimed);
 }
 
-static void on_neighbours(struct admin_call *call, rt_err err) {
+static void on_topics_listed(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max)) tenant_room_claim(self);
+    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max))
+        tenant_capacity_claim(self);
 }
 
 // Checks the limits of topics, unless the name is already claimed: the request that claimed it has
 // passed them.
-static void room_claim(struct deleted_call *self) {
-    if (self->release.path.size) return return_start(self);
-    if (!self->topics_max) return tenant_room_claim(self);
-    admin_topics_list(&self->call, &self->target, on_neighbours);
+static void capacity_claim(struct deleted_call *self) {
+    if (self->release.path.size) return restore_or_report(self);
+    if (!self->topics_max) return tenant_capacity_claim(self);
+    admin_topics_list(&self->call, &self->target, on_topics_listed);
 }
 
 // THE DATA, which a broker of 0.4 may have taken for orphans
 
 static void data_check(struct deleted_call *self);
 
-static void data_judge(struct deleted_call *self, rt_err err) {
+static void data_read_handle(struct deleted_call *self, rt_err err) {
     if (err == RT_ENOTFOUND)
         return admin_refuse(&self->call, 410, "Messages of %.*s are gone, so it is not restored",
                             NAME_TEXT(self->logs[self->at].former));
@@ -75,11 +76,11 @@ static void data_judge(struct deleted_call *self, rt_err err) {
 }
 
 static void on_ledger(struct ledger_store_op *op, rt_err err) {
-    data_judge(rt_container_of(op, struct deleted_call, ledger), err);
+    data_read_handle(rt_container_of(op, struct deleted_call, ledger), err);
 }
 
 static void on_page(struct meta_record_op *op, rt_err err) {
-    data_judge(rt_container_of(op, struct deleted_call, commit), err);
+    data_read_handle(rt_container_of(op, struct deleted_call, commit), err);
 }
 
 static void page_check(struct deleted_call *self, const struct deleted_log *log, size_t index) {
@@ -107,22 +108,22 @@ static void data_check(struct deleted_call *self) {
             return page_check(self, log, self->inner++ - content->ledger_count);
     }
     self->at = 0;
-    room_claim(self);
+    capacity_claim(self);
 }
 
-static void data_begin(struct admin_call *call) {
+static void data_check_begin(struct admin_call *call) {
     data_check(deleted_call_of(call));
 }
 
 // THE NAME. A name belongs either to a partitioned topic, or to a topic without partitions.
 
-size_t deleted_returned_count(const struct deleted_call *self) {
+size_t deleted_restored_count(const struct deleted_call *self) {
     size_t count = 0;
     for (size_t i = 0; i < self->count; i++) count += self->logs[i].has_returned;
     return count;
 }
 
-static void holder_note(struct deleted_call *self, bool is_own) {
+static void name_holder_record(struct deleted_call *self, bool is_own) {
     const struct broker_steps *read = &self->call.steps;
     self->is_taken |= !is_own;
     if (is_own)
@@ -144,10 +145,10 @@ static bool has_read_own_claim(struct deleted_call *self) {
 static void on_log(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err) holder_note(self, has_read_own_claim(self));
+    if (!err) name_holder_record(self, has_read_own_claim(self));
     if (self->is_taken && is_dry_run(self)) self->release.path = (struct rt_bytes){0};
     if (self->is_taken)
-        return deleted_return_refuse(
+        return deleted_restore_refuse(
             self, rt_arena_print(call->arena,
                                  "%.*s exists, and is never overwritten. Delete it first, or use "
                                  "--as NAME",
@@ -157,46 +158,47 @@ static void on_log(struct admin_call *call, rt_err err) {
         self->at = self->inner = 0;
         return self->then(call);
     }
-    if (admin_path(call, "%s", deleted_log_path(self, &self->logs[self->at++].target)))
+    if (admin_path_set(call, "%s", deleted_log_path(self, &self->logs[self->at++].target)))
         admin_read(call, on_log);
 }
 
-static void on_whole(struct admin_call *call, rt_err err) {
+static void on_partitions_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *whole = err ? NULL : deleted_hold(self, admin_record(call));
     if (!err && !whole) return;
     if (whole)
-        holder_note(
-            self, json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
-                             json_object_get(deleted_whole_record(self), DELETED_WHOLE_RETURNING)));
-    if (!whole && deleted_returned_count(self))
+        name_holder_record(self, json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
+                                            json_object_get(deleted_partitioned_record(self),
+                                                            DELETED_WHOLE_RETURNING)));
+    if (!whole && deleted_restored_count(self))
         return admin_refuse(call, 410, "%.*s was deleted again before all partitions were back",
                             NAME_TEXT(self->target));
-    if (admin_path(call, "%s", deleted_log_path(self, &self->target))) admin_read(call, on_log);
+    if (admin_path_set(call, "%s", deleted_log_path(self, &self->target))) admin_read(call, on_log);
 }
 
 void deleted_name_check(struct deleted_call *self, admin_handler *then) {
     self->then = then;
     self->at = 0;
     self->release.path = (struct rt_bytes){0};
-    if (admin_path(&self->call, "%s", deleted_whole_path(self))) admin_read(&self->call, on_whole);
+    if (admin_path_set(&self->call, "%s", deleted_partitioned_path(self)))
+        admin_read(&self->call, on_partitions_read);
 }
 
 // Called when all logs are restored already. Refuses if the topic was deleted again, because the
 // remaining steps must not give the groups' offsets to a later topic.
-static void on_returned(struct admin_call *call, rt_err err) {
+static void on_restored_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err || call->steps.record.made_ms > self->logs->changed_ms)
         return admin_refuse(call, 410, "%.*s was restored, and deleted again",
                             NAME_TEXT(self->target));
-    return_start(self);
+    restore_or_report(self);
 }
 
 // THE NAMESPACE
 
-static void on_space(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
     struct deleted_call *self = deleted_call_of(call);
     const bool is_former =
@@ -205,8 +207,8 @@ static void on_space(struct broker_steps *steps, rt_err err) {
         err == RT_ENOTFOUND && is_former && deleted_is_at_home(self, self->logs->kept);
     if (err && !self->creates_space)
         return admin_refuse_err(call, err, "The namespace to restore the topic in does not exist");
-    const json_t *space =
-        self->creates_space ? deleted_space_record(self) : deleted_hold(self, admin_record(call));
+    const json_t *space = self->creates_space ? deleted_namespace_record(self)
+                                              : deleted_hold(self, admin_record(call));
     if (!space) return;
     if (json_is_true(json_object_get(space, "deleted")))
         return admin_refuse(call, 409,
@@ -216,9 +218,10 @@ static void on_space(struct broker_steps *steps, rt_err err) {
                             "The namespace is replicated, and the other clusters would not get "
                             "the topic as it was. Use --as with a namespace of this cluster alone");
     self->topics_max = admin_topics_max(call, space);
-    if (deleted_returned_count(self) < self->count) return deleted_name_check(self, data_begin);
-    if (admin_path(call, "%s", deleted_log_path(self, &self->logs->target)))
-        admin_read(call, on_returned);
+    if (deleted_restored_count(self) < self->count)
+        return deleted_name_check(self, data_check_begin);
+    if (admin_path_set(call, "%s", deleted_log_path(self, &self->logs->target)))
+        admin_read(call, on_restored_read);
 }
 
 // The deletion of a namespace marks it and then writes this root (broker/storage/topic_creation.h).
@@ -228,15 +231,15 @@ static void on_root(struct broker_steps *steps, rt_err err) {
     const struct rt_bytes space = broker_name_namespace(&self->target);
     if (err) return admin_refuse_err(call, err, "The cluster has no topics");
     self->root_version = steps->record.version;
-    if (admin_path(call, "/admin/policies/%.*s", (int)space.size, (const char *)space.data))
-        broker_steps_read_current(steps, on_space);
+    if (admin_path_set(call, "/admin/policies/%.*s", (int)space.size, (const char *)space.data))
+        broker_steps_read_current(steps, on_namespace_read);
 }
 
 // THE REQUEST. These functions return false after refusing the call.
 
 #define REFUSE(self, ...) (admin_refuse(&(self)->call, __VA_ARGS__), false)
 
-static bool target_take(struct deleted_call *self, const char *as) {
+static bool target_parse(struct deleted_call *self, const char *as) {
     struct admin_call *call = &self->call;
     struct broker_name *target = &self->target;
     struct rt_buf full = {0};
@@ -291,7 +294,7 @@ static bool log_prepare(struct deleted_call *self, struct deleted_log *log) {
 
 // A partition that was deleted alone, and again with its topic, has two logs. The later one is
 // used.
-static bool partitions_take(struct deleted_call *self, bool accepts_gaps) {
+static bool partitions_check(struct deleted_call *self, bool accepts_gaps) {
     const json_t *whole = json_object_get(self->logs->kept, "whole");
     const json_int_t partitions = json_integer_value(json_object_get(whole, "partitions"));
     self->keeps_id = !self->is_renamed;
@@ -316,20 +319,20 @@ static bool partitions_take(struct deleted_call *self, bool accepts_gaps) {
     const char *lack =
         rt_arena_print(self->call.arena, "Only %zu of its %" PRId64 " partitions are kept", count,
                        (int64_t)partitions);
-    deleted_note(self, lack);
+    deleted_note_add(self, lack);
     return accepts_gaps || REFUSE(self, 409, "%s. --as NAME restores those", lack);
 }
 
-void deleted_return_check(struct deleted_call *self) {
+void deleted_restore_check(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const char *as = admin_query(call, "as");
     if (is_dry_run(self))
         call->audit_detail = rt_arena_print(call->arena, "dry run: %s", call->audit_detail);
     if (call->site->topics->storage->context.avoids_mirrors)
         return admin_refuse(call, 409, "The brokers' releases differ. Complete the upgrade first");
-    if (!target_take(self, as) || !partitions_take(self, as != NULL)) return;
+    if (!target_parse(self, as) || !partitions_check(self, as != NULL)) return;
     for (size_t i = 0; i < self->count; i++) {
         if (!log_prepare(self, &self->logs[i])) return;
     }
-    if (admin_path(call, BROKER_TOPICS_ROOT)) broker_steps_read_current(&call->steps, on_root);
+    if (admin_path_set(call, BROKER_TOPICS_ROOT)) broker_steps_read_current(&call->steps, on_root);
 }

@@ -11,12 +11,12 @@
 
 // WHO SEES A TOPIC
 
-static const char *space_of_path(struct admin_call *call) {
+static const char *namespace_of_path(struct admin_call *call) {
     return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                           admin_param(call, "namespace"));
 }
 
-static bool is_of_all(const struct admin_call *call) {
+static bool is_cluster_wide(const struct admin_call *call) {
     return call->route->need == ADMIN_SUPERUSER;
 }
 
@@ -34,7 +34,7 @@ bool deleted_is_denied(const struct deleted_call *self, enum broker_operation op
 }
 
 // Takes the record that was read. Returns false if it is damaged, or not for this client.
-static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log *log) {
+static bool log_parse(struct deleted_call *self, json_t *kept, struct deleted_log *log) {
     struct admin_call *call = &self->call;
     struct rt_buf full = {0};
     log->path = call->steps.path;
@@ -52,8 +52,8 @@ static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log
     if (json_object_get(kept, "whole"))
         whole.size -= log->former.local.size - broker_name_base_local(&log->former).size;
     if (broker_name_parse(whole, &self->former)) return false;
-    if (is_of_all(call)) return true;
-    if (!rt_bytes_equal(broker_name_namespace(&log->former), rt_bytes_of(space_of_path(call))))
+    if (is_cluster_wide(call)) return true;
+    if (!rt_bytes_equal(broker_name_namespace(&log->former), rt_bytes_of(namespace_of_path(call))))
         return false;
     return admin_is_superuser(call) ||
            (deleted_is_at_home(self, kept) && !admin_is_denied(call, BROKER_LOOKUP, whole));
@@ -61,7 +61,7 @@ static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log
 
 static void kept_read(struct deleted_call *self, admin_step *next) {
     struct admin_call *call = &self->call;
-    if (admin_path(call, "%s", broker_kept_path(&self->names.items[self->at], call->arena)))
+    if (admin_path_set(call, "%s", broker_kept_path(&self->names.items[self->at], call->arena)))
         admin_read(call, next);
 }
 
@@ -86,7 +86,7 @@ static void on_row(struct admin_call *call, rt_err err) {
     struct deleted_log log;
     json_t *kept = NULL;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err && !rt_json_parse(call->steps.record.data, &kept, NULL) && log_take(self, kept, &log))
+    if (!err && !rt_json_parse(call->steps.record.data, &kept, NULL) && log_parse(self, kept, &log))
         json_array_append_new(json_object_get(call->result, "topics"), row_of(self, kept));
     json_decref(kept);
     self->at += broker_kept_topic_at(self->names, self->at).logs;
@@ -117,7 +117,7 @@ static void on_log(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *kept = err ? NULL : deleted_hold(self, admin_record(call));
     if (!err && !kept) return;
-    if (kept && !log_take(self, kept, &self->logs[self->count++])) return refuse_missing(call);
+    if (kept && !log_parse(self, kept, &self->logs[self->count++])) return refuse_missing(call);
     if (++self->at < self->names.count) return kept_read(self, on_log);
     if (!self->count) return refuse_missing(call);
     self->at = 0;
@@ -162,12 +162,12 @@ static void purge_begin(struct admin_call *call) {
     logs_read(deleted_call_of(call), purge_check);
 }
 
-static void return_check(struct admin_call *call) {
-    deleted_return_check(deleted_call_of(call));
+static void restore_check(struct admin_call *call) {
+    deleted_restore_check(deleted_call_of(call));
 }
 
-static void return_begin(struct admin_call *call) {
-    logs_read(deleted_call_of(call), return_check);
+static void restore_begin(struct admin_call *call) {
+    logs_read(deleted_call_of(call), restore_check);
 }
 
 // STARTING: the tenant, the namespace, and the names that the path selects
@@ -177,12 +177,12 @@ static void on_names(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     self->names = broker_kept_names_parse(call->steps.record.names,
                                           err ? 0 : call->steps.record.name_count, call->arena);
-    if (is_of_all(call)) return self->then(call);
+    if (is_cluster_wide(call)) return self->then(call);
     // Refuses the call if the rules cannot be read, since they would then hide every topic of the
     // namespace.
-    const char *any = rt_arena_print(call->arena, "persistent://%s/t", space_of_path(call));
+    const char *any = rt_arena_print(call->arena, "persistent://%s/t", namespace_of_path(call));
     if (!admin_is_superuser(call) && !admin_rules_are_known(call, rt_bytes_of(any))) return;
-    const uint64_t space = broker_kept_hash(rt_bytes_of(space_of_path(call)));
+    const uint64_t space = broker_kept_hash(rt_bytes_of(namespace_of_path(call)));
     const bool is_of_one = self->then != rows_list;
     const uint64_t id = is_of_one ? strtoull(admin_param(call, "id"), NULL, 16) : 0;
     size_t count = 0;
@@ -201,10 +201,10 @@ static void on_synced(struct broker_steps *steps, rt_err err) {
 }
 
 static void names_list(struct admin_call *call) {
-    if (admin_path(call, BROKER_KEPT_ROOT)) broker_steps_read_current(&call->steps, on_synced);
+    if (admin_path_set(call, BROKER_KEPT_ROOT)) broker_steps_read_current(&call->steps, on_synced);
 }
 
-static void on_space(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     char id[BROKER_NAMESPACE_ID_SIZE];
     if (err == RT_ENOTFOUND) return names_list(call);
@@ -220,7 +220,7 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
     struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     deleted_call_of(call)->tenant_ms = err ? 0 : steps->record.made_ms;
-    if (admin_space_path(call)) admin_read(call, on_space);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 static void call_cancel(struct admin_call *call) {
@@ -234,8 +234,8 @@ static void call_start(struct admin_call *call, admin_handler *then) {
     call->result = json_pack("{s[] s[] s[]}", "held", "notes", "topics");
     call->cancel = call_cancel;
     deleted_call_of(call)->then = then;
-    if (is_of_all(call)) return names_list(call);
-    if (admin_path(call, "/admin/policies/%s", admin_param(call, "tenant")))
+    if (is_cluster_wide(call)) return names_list(call);
+    if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
         broker_steps_read_current(&call->steps, on_tenant);
 }
 
@@ -244,7 +244,7 @@ static void get_topics(struct admin_call *call) {
 }
 
 static void post_topic(struct admin_call *call) {
-    call_start(call, return_begin);
+    call_start(call, restore_begin);
 }
 
 static void delete_topic(struct admin_call *call) {

@@ -80,25 +80,25 @@ static inline struct deleted_call *deleted_call_of(struct admin_call *call) {
 // deleted.c: whether a rule denies the client this operation on the topic, or may do so.
 bool deleted_is_denied(const struct deleted_call *self, enum broker_operation operation,
                        const struct broker_name *topic);
-// checks.c: continues with deleted_return_start unless it refuses the call.
-void deleted_return_check(struct deleted_call *self);
+// checks.c: continues with deleted_restore_start unless it refuses the call.
+void deleted_restore_check(struct deleted_call *self);
 // Sets `release`, and continues with `then` unless another topic has the name.
 void deleted_name_check(struct deleted_call *self, admin_handler *then);
-size_t deleted_returned_count(const struct deleted_call *self);
+size_t deleted_restored_count(const struct deleted_call *self);
 // return.c
-void deleted_return_start(struct deleted_call *self);
+void deleted_restore_start(struct deleted_call *self);
 // Gives the name up unless a log has been restored, and refuses the call with 409. Borrows `why`.
-void deleted_return_refuse(struct deleted_call *self, const char *why);
+void deleted_restore_refuse(struct deleted_call *self, const char *why);
 
 // records.c. Results live in the call's arena, or are held.
 json_t *deleted_hold(struct deleted_call *self, json_t *value);  // until the call ends
-void deleted_note(struct deleted_call *self, const char *text);  // for the answer
+void deleted_note_add(struct deleted_call *self, const char *text);  // for the answer
 // Whether the topic was deleted from this very tenant, and from this namespace if it exists.
 bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept);
 const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name);
-const char *deleted_whole_path(struct deleted_call *self);
-json_t *deleted_space_record(struct deleted_call *self);
-json_t *deleted_whole_record(struct deleted_call *self);
+const char *deleted_partitioned_path(struct deleted_call *self);
+json_t *deleted_namespace_record(struct deleted_call *self);
+json_t *deleted_partitioned_record(struct deleted_call *self);
 const char *deleted_claim_mark(struct deleted_call *self);
 struct rt_bytes deleted_claim_record(struct deleted_call *self);
 // Sets `queue_id`, `queue` and `bindings`.

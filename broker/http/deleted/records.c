@@ -20,7 +20,7 @@ json_t *deleted_hold(struct deleted_call *self, json_t *value) {
     return value;
 }
 
-void deleted_note(struct deleted_call *self, const char *text) {
+void deleted_note_add(struct deleted_call *self, const char *text) {
     json_t *notes = json_object_get(self->call.result, "notes");
     if (!rt_json_has_text(notes, text))
         json_array_append_new(notes, rt_json_text(rt_bytes_of(text)));
@@ -33,7 +33,7 @@ bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept) {
            strcmp(id, rt_json_text_of(self->space, DELETED_SPACE_FORMER)) == 0;
 }
 
-static const char *text_take(struct deleted_call *self, struct rt_buf *text) {
+static const char *text_move_to_arena(struct deleted_call *self, struct rt_buf *text) {
     const char *kept = rt_arena_text(self->call.arena, rt_buf_bytes(text));
     rt_buf_fini(text);
     return kept;
@@ -43,13 +43,13 @@ const char *deleted_log_path(struct deleted_call *self, const struct broker_name
     struct rt_buf path = {0};
     rt_buf_print(&path, BROKER_TOPICS_ROOT "/");
     broker_name_managed(name, &path);
-    return text_take(self, &path);
+    return text_move_to_arena(self, &path);
 }
 
-const char *deleted_whole_path(struct deleted_call *self) {
+const char *deleted_partitioned_path(struct deleted_call *self) {
     struct rt_buf path = {0};
     broker_partitions_path(&self->target, &path);
-    return text_take(self, &path);
+    return text_move_to_arena(self, &path);
 }
 
 static json_t *member_copy(struct deleted_call *self, const char *key) {
@@ -58,7 +58,7 @@ static json_t *member_copy(struct deleted_call *self, const char *key) {
 
 // Builds the namespace's record without its grants, because its Deny rules ended with the
 // namespace.
-json_t *deleted_space_record(struct deleted_call *self) {
+json_t *deleted_namespace_record(struct deleted_call *self) {
     json_t *space = member_copy(self, "space"), *grants;
     const char *kind;
     json_object_set_new(space, "deleted", json_false());
@@ -112,12 +112,12 @@ static const char *nonce_renew(struct deleted_call *self, struct rt_bytes nonce)
                           (const char *)nonce.data, random_id(self));
 }
 
-static const char *made_text(struct deleted_call *self) {
+static const char *creation_time_text(struct deleted_call *self) {
     return rt_arena_print(self->call.arena, "%" PRId64,
                           (int64_t)json_integer_value(json_object_get(self->logs->kept, "madeMs")));
 }
 
-json_t *deleted_whole_record(struct deleted_call *self) {
+json_t *deleted_partitioned_record(struct deleted_call *self) {
     json_t *whole = member_copy(self, "whole");
     if (!whole) return NULL;
     if (!json_is_object(json_object_get(whole, "properties")))
@@ -128,7 +128,8 @@ json_t *deleted_whole_record(struct deleted_call *self) {
     if (!self->keeps_id && nonce.size)
         json_object_set_new(properties, BROKER_LOG_NONCE, json_string(nonce_renew(self, nonce)));
     if (self->keeps_id && !nonce.size && !json_object_get(properties, BROKER_TOPIC_FIRST_MADE))
-        json_object_set_new(properties, BROKER_TOPIC_FIRST_MADE, json_string(made_text(self)));
+        json_object_set_new(properties, BROKER_TOPIC_FIRST_MADE,
+                            json_string(creation_time_text(self)));
     json_object_del(whole, BROKER_PARTITIONS_PREPARED);
     json_object_set_new(whole, "deleted", json_true());
     json_object_set_new(whole, DELETED_WHOLE_RETURNING,
@@ -142,7 +143,8 @@ static bool has_key(struct proto_ml_property property, const char *key) {
     return rt_bytes_equal(property.key, rt_bytes_of(key));
 }
 
-static struct rt_bytes encoded(struct deleted_call *self, const struct broker_log_record *record) {
+static struct rt_bytes record_encode(struct deleted_call *self,
+                                     const struct broker_log_record *record) {
     struct rt_buf stored = {0};
     broker_record_encode(record, &(struct broker_record_codec){0}, &stored);
     const struct rt_bytes kept = rt_arena_copy(self->call.arena, rt_buf_bytes(&stored));
@@ -176,7 +178,7 @@ static struct broker_log_record log_record(struct deleted_call *self, const stru
     }
     if (needs_time)
         all[count++] = (struct proto_ml_property){RT_BYTES_LITERAL(BROKER_TOPIC_FIRST_MADE),
-                                                  rt_bytes_of(made_text(self))};
+                                                  rt_bytes_of(creation_time_text(self))};
     record.info.properties = all;
     record.info.property_count = count;
     return record;
@@ -201,11 +203,11 @@ struct rt_bytes deleted_claim_record(struct deleted_call *self) {
             has_key(info.properties[i], BROKER_TOPIC_FIRST_MADE))
             all[count++] = info.properties[i];
     }
-    return encoded(
+    return record_encode(
         self, &(struct broker_log_record){.info = {.properties = all, .property_count = count}});
 }
 
-static struct rt_bytes returned_record(struct deleted_call *self, const struct deleted_log *log) {
+static struct rt_bytes restored_record(struct deleted_call *self, const struct deleted_log *log) {
     struct rt_buf text = {0};
     json_t *kept = json_copy(log->kept);
     json_object_del(kept, "log");
@@ -213,7 +215,7 @@ static struct rt_bytes returned_record(struct deleted_call *self, const struct d
     json_object_set_new(kept, "returnedAs", broker_kept_encode(self->target.full));
     rt_json_print(kept, &text);
     json_decref(kept);
-    return rt_bytes_of(text_take(self, &text));
+    return rt_bytes_of(text_move_to_arena(self, &text));
 }
 
 // The queue gets a new id, since the deletion of the former one may still be under way.
@@ -225,16 +227,16 @@ void deleted_queue_prepare(struct deleted_call *self, const struct deleted_log *
     if (!declaration.size) return;
     const uint64_t id = random_id(self);
     if (!queues || !queues->renew(declaration, &log->target, id, arena, self->queue))
-        return deleted_note(self, "No queue can have this name, so it is an ordinary topic");
+        return deleted_note_add(self, "No queue can have this name, so it is an ordinary topic");
     self->queue_id = id;
     self->bindings = queues->rebind(declaration, &log->target, id, arena);
     if (!self->bindings.is_complete)
-        deleted_note(self, self->bindings.count
-                               ? "It had further bindings, too many to keep. Bind those again"
-                               : "Its bindings were not kept. Bind the queue again");
+        deleted_note_add(self, self->bindings.count
+                                   ? "It had further bindings, too many to keep. Bind those again"
+                                   : "Its bindings were not kept. Bind the queue again");
 }
 
-static struct meta_record_arguments creation(const char *path, struct rt_bytes data) {
+static struct meta_record_arguments create_change_of(const char *path, struct rt_bytes data) {
     return (struct meta_record_arguments){
         .verb = META_RECORD_CREATE, .path = rt_bytes_of(path), .data = data};
 }
@@ -263,23 +265,23 @@ struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
     size_t at = has_claim ? deleted_release_changes(self, changes) : 0;
     changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_WRITE,
                                                    .path = rt_bytes_of(log->path),
-                                                   .data = returned_record(self, log),
+                                                   .data = restored_record(self, log),
                                                    .version = log->version};
     changes[at++] = (struct meta_record_arguments){
         .verb = META_RECORD_WRITE, .path = RT_BYTES_LITERAL(BROKER_KEPT_ROOT), .version = -1};
     changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
                                                    .path = RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
                                                    .version = self->root_version};
-    changes[at++] = creation(path, encoded(self, &record));
+    changes[at++] = create_change_of(path, record_encode(self, &record));
     json_object_foreach(cursors, name, cursor) {
-        changes[at++] =
-            creation(rt_arena_print(arena, "%s/%s", path, name), broker_kept_decode(cursor, arena));
+        changes[at++] = create_change_of(rt_arena_print(arena, "%s/%s", path, name),
+                                         broker_kept_decode(cursor, arena));
     }
     for (size_t i = 0; queue_id && i < BROKER_QUEUE_RECORDS; i++)
-        changes[at++] = creation(queue[i].path, queue[i].data);
+        changes[at++] = create_change_of(queue[i].path, queue[i].data);
     for (size_t i = 0; i < self->binding_count; i++) {
         const struct broker_queue_record *binding = &self->bindings.items[i].record;
-        changes[at++] = creation(binding->path, binding->data);
+        changes[at++] = create_change_of(binding->path, binding->data);
     }
     *folder =
         queue_id ? rt_arena_text(arena, proto_zk_path_parent(rt_bytes_of(queue->path))) : NULL;

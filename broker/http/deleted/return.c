@@ -20,7 +20,7 @@ static const struct managed_context *context_of(const struct deleted_call *self)
 }
 
 // Returns false after refusing the call.
-static bool goes_on(struct deleted_call *self, rt_err err) {
+static bool check_or_refuse(struct deleted_call *self, rt_err err) {
     if (!err && admin_is_closing(self->call.admin)) err = RT_ECANCELED;
     if (err) admin_refuse_err(&self->call, err, "A record is gone. Repeat the restore");
     return !err;
@@ -38,11 +38,11 @@ static void on_released(struct meta_record_op *op, rt_err err) {
                                             : "");
 }
 
-void deleted_return_refuse(struct deleted_call *self, const char *why) {
+void deleted_restore_refuse(struct deleted_call *self, const char *why) {
     self->refusal = why;
-    if (!self->release.path.size || deleted_returned_count(self))
+    if (!self->release.path.size || deleted_restored_count(self))
         return on_released(&self->commit, RT_OK);
-    if (!goes_on(self, RT_OK)) return;
+    if (!check_or_refuse(self, RT_OK)) return;
     struct meta_record_arguments *changes = rt_arena_zero(self->call.arena, 3, sizeof(*changes));
     size_t count = deleted_release_changes(self, changes);
     // Checks the kept record's version, because another request may have restored the first log
@@ -57,11 +57,11 @@ void deleted_return_refuse(struct deleted_call *self, const char *why) {
 
 static void kept_delete(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (!check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (self->at == self->count)
         return admin_reply_json(call, json_pack("{so sO}", "topic", rt_json_text(self->target.full),
                                                 "notes", json_object_get(call->result, "notes")));
-    if (admin_path(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
+    if (admin_path_set(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
 }
 
 // GROUPS. A coordinator that has an offset for this id of the topic keeps it. Otherwise it commits
@@ -104,10 +104,10 @@ static void on_group(struct broker_remote_call *remote, const struct broker_refu
     if (has_offset)
         self->tries = 0;
     else
-        deleted_note(self, rt_arena_print(self->call.arena,
-                                          "The group %s did not take its offset %lld of %.*s",
-                                          mirror_of(self), json_integer_value(offset_of(self)),
-                                          (int)log->local.size, (const char *)log->local.data));
+        deleted_note_add(self, rt_arena_print(self->call.arena,
+                                              "The group %s did not take its offset %lld of %.*s",
+                                              mirror_of(self), json_integer_value(offset_of(self)),
+                                              (int)log->local.size, (const char *)log->local.data));
     group_drop(self);
     group_next(&self->pause);
 }
@@ -118,7 +118,7 @@ static void on_recalled(struct broker_remote_call *remote, const struct broker_r
                         struct rt_bytes answer) {
     struct deleted_call *self = rt_container_of(remote, struct deleted_call, remote);
     if (refusal) return on_group(remote, refusal, answer);
-    if (!goes_on(self, RT_OK)) return;
+    if (!check_or_refuse(self, RT_OK)) return;
     struct rt_reader reader = rt_reader_over(answer);
     (void)rt_read_u8(&reader);
     const int64_t last = (int64_t)rt_read_be64(&reader);
@@ -153,7 +153,7 @@ static bool may_be_foreign(const struct deleted_call *self) {
 
 static void group_next(struct rt_timer *timer) {
     struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
-    if (!goes_on(self, RT_OK)) return;
+    if (!check_or_refuse(self, RT_OK)) return;
     while (self->at < self->count) {
         if (!json_object_size(groups_of(self)))
             self->at++;
@@ -169,13 +169,13 @@ static void group_next(struct rt_timer *timer) {
 static void groups_commit(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     self->at = self->tries = 0;
-    if (goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) group_next(&self->pause);
+    if (check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) group_next(&self->pause);
 }
 
 // THE MARK of a partitioned topic
 
-static bool unmark(struct admin_call *call, json_t *record) {
-    const json_t *own = deleted_whole_record(deleted_call_of(call));
+static bool deleted_unmark(struct admin_call *call, json_t *record) {
+    const json_t *own = deleted_partitioned_record(deleted_call_of(call));
     if (!json_equal(json_object_get(record, DELETED_WHOLE_RETURNING),
                     json_object_get(own, DELETED_WHOLE_RETURNING)))
         return true;
@@ -184,10 +184,11 @@ static bool unmark(struct admin_call *call, json_t *record) {
     return true;
 }
 
-static void whole_open(struct deleted_call *self) {
+static void partitioned_unmark(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     if (!json_object_get(self->logs->kept, "whole")) return groups_commit(call, RT_OK);
-    if (admin_path(call, "%s", deleted_whole_path(self))) admin_update(call, unmark, groups_commit);
+    if (admin_path_set(call, "%s", deleted_partitioned_path(self)))
+        admin_update(call, deleted_unmark, groups_commit);
 }
 
 // THE LOGS
@@ -196,7 +197,7 @@ static void log_next(struct deleted_call *self);
 
 // Checks whether the log is restored already, because the commit may have failed as the retry of
 // one that succeeded.
-static void on_witness(struct broker_steps *steps, rt_err err) {
+static void on_kept_reread(struct broker_steps *steps, rt_err err) {
     struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
     struct admin_call *call = &self->call;
     if (err) return admin_refuse_err(call, err, "The deleted topic was purged or restored");
@@ -208,7 +209,7 @@ static void on_witness(struct broker_steps *steps, rt_err err) {
         return log_next(self);
     }
     if (self->err == RT_EEXIST)
-        return deleted_return_refuse(
+        return deleted_restore_refuse(
             self,
             "A topic or queue of this name was just created. Delete it first, or "
             "use --as NAME");
@@ -221,23 +222,23 @@ static void on_committed(struct meta_record_op *op, rt_err err) {
     self->err = err;
     self->logs[self->at].has_returned = !err;
     if (!err) return log_next(self);
-    if (admin_path(&self->call, "%s", self->logs[self->at].path))
-        broker_steps_read_current(&self->call.steps, on_witness);
+    if (admin_path_set(&self->call, "%s", self->logs[self->at].path))
+        broker_steps_read_current(&self->call.steps, on_kept_reread);
 }
 
 static void log_commit(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (goes_on(self, err == RT_EEXIST ? RT_OK : err))
+    if (check_or_refuse(self, err == RT_EEXIST ? RT_OK : err))
         meta_records_commit(context_of(self)->records, &self->commit, self->changes,
                             self->change_count, on_committed);
 }
 
-static void changes_make(struct deleted_call *self) {
+static void changes_build(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const char *folder = NULL;
     self->changes = deleted_log_changes(self, &self->logs[self->at], &self->change_count, &folder);
     if (!folder) return log_commit(call, RT_OK);
-    if (admin_path(call, "%s", folder)) admin_create(call, NULL, log_commit);
+    if (admin_path_set(call, "%s", folder)) admin_create(call, NULL, log_commit);
 }
 
 // BINDINGS. A queue restored under another name gets none, or a copy for inspection would fill with
@@ -246,19 +247,20 @@ static void changes_make(struct deleted_call *self) {
 
 static void binding_next(struct deleted_call *self);
 
-static void binding_take(struct deleted_call *self, const char *obstacle) {
+static void binding_keep_or_skip(struct deleted_call *self, const char *obstacle) {
     const struct broker_queue_binding binding = self->bindings.items[self->inner++];
     if (obstacle)
-        deleted_note(self, rt_arena_print(self->call.arena, "The binding to %s did not return: %s",
-                                          binding.text, obstacle));
+        deleted_note_add(self,
+                         rt_arena_print(self->call.arena, "The binding to %s did not return: %s",
+                                        binding.text, obstacle));
     else
         self->bindings.items[self->binding_count++] = binding;
 }
 
 static void on_exchange(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
-    binding_take(self, err ? "the exchange was deleted" : NULL);
+    if (!check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    binding_keep_or_skip(self, err ? "the exchange was deleted" : NULL);
     binding_next(self);
 }
 
@@ -266,12 +268,12 @@ static void binding_next(struct deleted_call *self) {
     while (self->inner < self->bindings.count) {
         const char *exchange = self->bindings.items[self->inner].exchange_path;
         if (exchange && !self->is_renamed) {
-            if (admin_path(&self->call, "%s", exchange)) admin_read(&self->call, on_exchange);
+            if (admin_path_set(&self->call, "%s", exchange)) admin_read(&self->call, on_exchange);
             return;
         }
-        binding_take(self, self->is_renamed ? "the queue has another name" : NULL);
+        binding_keep_or_skip(self, self->is_renamed ? "the queue has another name" : NULL);
     }
-    changes_make(self);
+    changes_build(self);
 }
 
 // THE LEDGERS of a log that gets another name
@@ -281,7 +283,8 @@ static void origin_next(struct deleted_call *self);
 static void on_origin_removed(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
     if (!err || err == RT_ENOTFOUND) self->inner++;
-    if (goes_on(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err)) origin_next(self);
+    if (check_or_refuse(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err))
+        origin_next(self);
 }
 
 // Removes the former topic's name from the ledger's metadata. Otherwise the collector of orphans
@@ -305,7 +308,7 @@ static void origin_remove(struct ledger_store_op *op, rt_err err) {
         if (!rt_bytes_equal(item.key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)))
             custom[next->custom_count++] = item;
     }
-    if (goes_on(self, RT_OK))
+    if (check_or_refuse(self, RT_OK))
         ledger_store_write(context_of(self)->store, op, ledger.id, next, op->version,
                            on_origin_removed);
 }
@@ -325,15 +328,15 @@ static void origin_next(struct deleted_call *self) {
 static void log_next(struct deleted_call *self) {
     while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
     self->inner = 0;
-    if (!goes_on(self, RT_OK)) return;
-    if (self->at == self->count) return whole_open(self);
+    if (!check_or_refuse(self, RT_OK)) return;
+    if (self->at == self->count) return partitioned_unmark(self);
     origin_next(self);
 }
 
 static void on_folder(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     self->at = 0;
-    if (goes_on(self, err == RT_EEXIST ? RT_OK : err)) log_next(self);
+    if (check_or_refuse(self, err == RT_EEXIST ? RT_OK : err)) log_next(self);
 }
 
 // WHAT A LOG NEEDS BEFORE IT IS LOADED: policies, schemas and origins
@@ -342,7 +345,8 @@ static void folder_create(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     const struct rt_bytes folder =
         proto_zk_path_parent(rt_bytes_of(deleted_log_path(self, &self->target)));
-    if (goes_on(self, err) && admin_path(call, "%.*s", (int)folder.size, (const char *)folder.data))
+    if (check_or_refuse(self, err) &&
+        admin_path_set(call, "%.*s", (int)folder.size, (const char *)folder.data))
         admin_create(call, NULL, on_folder);
 }
 
@@ -354,7 +358,7 @@ static void policies_store(struct deleted_call *self) {
     struct rt_buf path = {0};
     if (!policies) return folder_create(call, RT_OK);
     broker_topic_policies_path(&self->target, &path);
-    const bool is_valid = admin_path(call, "%.*s", (int)path.size, (const char *)path.data);
+    const bool is_valid = admin_path_set(call, "%.*s", (int)path.size, (const char *)path.data);
     rt_buf_fini(&path);
     if (is_valid) admin_put(call, json_incref(policies), folder_create);
 }
@@ -366,18 +370,18 @@ static void on_schema(struct broker_schema_op *op, rt_err err) {
     const bool is_misplaced = !err && op->schemas->version != op->wanted.version;
     broker_schema_op_fini(op);
     if (is_misplaced)
-        return deleted_return_refuse(
+        return deleted_restore_refuse(
             self,
             "The name has other schemas now. Delete them with `geminga admin "
             "schemas delete --force`, or use --as NAME");
-    if (goes_on(self, err)) schema_next(self);
+    if (check_or_refuse(self, err)) schema_next(self);
 }
 
 static void schema_next(struct deleted_call *self) {
     const struct broker_topics *topics = self->call.site->topics;
     const json_t *schemas = json_object_get(self->logs->kept, "schemas");
     if (!json_is_array(schemas))
-        deleted_note(self, "Its schemas could not be read at the deletion, and are lost");
+        deleted_note_add(self, "Its schemas could not be read at the deletion, and are lost");
     if (self->at == json_array_size(schemas)) return policies_store(self);
     const struct broker_schemas registry = {context_of(self), &topics->options.recipe};
     const struct broker_schema schema = deleted_schema(self, json_array_get(schemas, self->at++));
@@ -390,25 +394,25 @@ static void schema_next(struct deleted_call *self) {
 // Stores the restored topic's origins, so that rules that deny its former name, or the sources of
 // its dead letters, apply to it again. The record of those sources was deleted with the topic, so
 // they count as unknown (broker/auth/origins.h).
-static bool origins_note(struct deleted_call *self, const struct broker_auth *auth) {
+static bool origins_record(struct deleted_call *self, const struct broker_auth *auth) {
     bool has_origins = false;
     for (size_t i = 0; i < self->count; i++)
         has_origins |= json_is_true(json_object_get(self->logs[i].kept, "hasOrigins"));
     if (has_origins) {
-        deleted_note(self,
-                     "It may hold dead letters, so a role with a Deny of Read in its tenant "
-                     "needs an ACL that allows Read on it by name");
-        if (!broker_unknown_origin_note(auth, &self->target, false)) return false;
+        deleted_note_add(self,
+                         "It may hold dead letters, so a role with a Deny of Read in its tenant "
+                         "needs an ACL that allows Read on it by name");
+        if (!broker_unknown_origin_record(auth, &self->target, false)) return false;
     }
     return !self->is_renamed ||
-           broker_origin_note(auth, self->former.full, self->target.full, false);
+           broker_origin_record(auth, self->former.full, self->target.full, false);
 }
 
 static void origins_await(struct broker_origins_wait *wait) {
     struct deleted_call *self = rt_container_of(wait, struct deleted_call, origins_wait);
     const struct broker_auth *auth = broker_topics_auth(self->call.site->topics);
-    if (!goes_on(self, RT_OK)) return;
-    if (!auth || origins_note(self, auth)) return schema_next(self);
+    if (!check_or_refuse(self, RT_OK)) return;
+    if (!auth || origins_record(self, auth)) return schema_next(self);
     if (rt_loop_now(self->call.site->topics->loop) < self->origins_end_ns)
         return broker_origins_await(auth, wait, origins_await);
     admin_refuse(&self->call, 503,
@@ -423,13 +427,14 @@ static void on_name_held(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);
     self->origins_end_ns =
         rt_loop_now(self->call.site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
-    if (goes_on(self, self->release.path.size ? RT_OK : RT_ENOTFOUND))
+    if (check_or_refuse(self, self->release.path.size ? RT_OK : RT_ENOTFOUND))
         origins_await(&self->origins_wait);
 }
 
 static void on_claimed(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    if (goes_on(self, err == RT_EEXIST ? RT_OK : err)) deleted_name_check(self, on_name_held);
+    if (check_or_refuse(self, err == RT_EEXIST ? RT_OK : err))
+        deleted_name_check(self, on_name_held);
 }
 
 static void on_log_claimed(struct broker_steps *steps, rt_err err) {
@@ -438,24 +443,25 @@ static void on_log_claimed(struct broker_steps *steps, rt_err err) {
 
 static void name_claim(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
-    const json_t *whole = deleted_whole_record(self);
-    if (!goes_on(self, err)) return;
+    const json_t *whole = deleted_partitioned_record(self);
+    if (!check_or_refuse(self, err)) return;
     if (self->release.path.size) return on_name_held(call);
-    if (whole && admin_path(call, "%s", deleted_whole_path(self)))
+    if (whole && admin_path_set(call, "%s", deleted_partitioned_path(self)))
         admin_create(call, whole, on_claimed);
-    else if (!whole && admin_path(call, "%s", deleted_log_path(self, &self->target)))
+    else if (!whole && admin_path_set(call, "%s", deleted_log_path(self, &self->target)))
         broker_steps_create_topic(&call->steps, deleted_claim_record(self), on_log_claimed);
 }
 
-void deleted_return_start(struct deleted_call *self) {
+void deleted_restore_start(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const json_t *grants = json_object_get(
         json_object_get(json_object_get(self->logs->kept, "space"), "auth_policies"),
         "destination_auth");
     if (json_object_size(json_object_get(grants, rt_arena_text(call->arena, self->former.full))))
-        deleted_note(self, "The permissions on the topic did not return. Grant them again");
-    if (deleted_returned_count(self) == self->count) return whole_open(self);
+        deleted_note_add(self, "The permissions on the topic did not return. Grant them again");
+    if (deleted_restored_count(self) == self->count) return partitioned_unmark(self);
     if (!self->creates_space) return name_claim(call, RT_OK);
-    deleted_note(self, "The namespace was created again, without permissions and rules");
-    if (admin_space_path(call)) admin_create(call, deleted_space_record(self), name_claim);
+    deleted_note_add(self, "The namespace was created again, without permissions and rules");
+    if (admin_namespace_path_set(call))
+        admin_create(call, deleted_namespace_record(self), name_claim);
 }

@@ -34,7 +34,7 @@ static bool is_word(struct rt_bytes text, const char *word) {
 }
 
 // Takes a parameter's value, with or without quotes, and the semicolon behind it.
-static struct rt_bytes value_take(struct rt_bytes *rest) {
+static struct rt_bytes value_parse(struct rt_bytes *rest) {
     *rest = trimmed(*rest);
     if (!rest->size || rest->data[0] != '"')
         return trimmed(take_until(rest, RT_BYTES_LITERAL(";")));
@@ -53,7 +53,7 @@ static struct rt_bytes parameter_of(struct rt_bytes rest, const char *type, cons
     bool has_type = is_word(take_until(&rest, RT_BYTES_LITERAL(";")), type);
     while (has_type && rest.size) {
         bool is_wanted = is_word(take_until(&rest, RT_BYTES_LITERAL("=")), name);
-        struct rt_bytes value = value_take(&rest);
+        struct rt_bytes value = value_parse(&rest);
         if (is_wanted) return value;
     }
     return RT_BYTES("", 0);

@@ -30,7 +30,7 @@ bool package_is_folder_name(const char *text) {
     return strcmp(text, ".") != 0 && strcmp(text, "..") != 0;
 }
 
-static bool names_take(struct package_call *self) {
+static bool names_parse(struct package_call *self) {
     static const char *const parameters[] = {"tenant", "namespace", "name", "version"};
     static const char *const separators[] = {"://", "/", "/", "@"};
     struct admin_call *call = &self->call;
@@ -48,7 +48,7 @@ static bool names_take(struct package_call *self) {
 
 // BEGINNING
 
-static bool has_too_many(const struct admin_call *call) {
+static bool has_too_many_calls(const struct admin_call *call) {
     size_t all = 0, own = 0;
     rt_list_each (node, &call->admin->calls) {
         const struct admin_call *other = rt_container_of(node, struct admin_call, link);
@@ -74,18 +74,19 @@ struct package_call *package_call_begin(struct admin_call *call) {
         admin_refuse(call, 503, "Package Management Service is not enabled in the broker.");
     else if (admin_is_closing(call->admin))
         admin_refuse(call, 503, "The broker is stopping");
-    else if (!names_take(self))
+    else if (!names_parse(self))
         admin_refuse(call, 412,
                      "Invalid package name: the type is function, sink or source, and the other "
                      "parts are names of folders without @");
-    else if (has_too_many(call))
+    else if (has_too_many_calls(call))
         admin_refuse(call, 429, "Too many requests about packages are under way; retry later");
     else
         return self;
     return NULL;
 }
 
-bool package_call_take_metadata(struct package_call *self, struct rt_bytes json, const char *time) {
+bool package_call_parse_metadata(struct package_call *self, struct rt_bytes json,
+                                 const char *time) {
     json_t *metadata = package_metadata_parse(json);
     if (!metadata) return false;
     uint64_t now_ms = rt_machine_wall_ns(self->access.machine) / RT_NS_PER_MS;

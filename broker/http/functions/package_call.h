@@ -51,7 +51,7 @@ struct package_call *package_call_begin(struct admin_call *call);
 void package_call_run(struct package_call *self, package_job *job, package_step *next);
 // Sets the member `time` of the client's JSON to now, and puts the stored form into the access.
 // Returns false if the JSON is not the metadata of a package.
-bool package_call_take_metadata(struct package_call *self, struct rt_bytes json, const char *time);
+bool package_call_parse_metadata(struct package_call *self, struct rt_bytes json, const char *time);
 #define PACKAGE_BAD_METADATA                                                              \
     "The metadata must be a JSON object of at most 32 KiB with description, contact and " \
     "properties"

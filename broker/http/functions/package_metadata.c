@@ -33,7 +33,7 @@ static bool is_map_of_texts(json_t *map) {
 }
 
 // Releases `given`.
-static json_t *members_take(json_t *given) {
+static json_t *members_parse(json_t *given) {
     static const struct {
         const char *name;
         json_type type;
@@ -62,7 +62,7 @@ json_t *package_metadata_parse(struct rt_bytes json) {
     json_t *given = NULL;
     struct rt_why why = {{0}};
     if (json.size > PACKAGE_METADATA_SIZE_MAX || rt_json_parse(json, &given, &why)) return NULL;
-    return members_take(given);
+    return members_parse(given);
 }
 
 // DECODING. Functions return new references, and JSON's null after a failure of the reader.
@@ -203,7 +203,7 @@ json_t *package_metadata_decode(struct rt_bytes stored) {
     struct decoder d = {.r = rt_reader_over(stored)};
     if (rt_read_be32(&d.r) != STREAM_MAGIC) return package_metadata_parse(stored);
     d.handles = json_array();
-    json_t *metadata = members_take(value_read(&d, rt_read_u8(&d.r), 0));
+    json_t *metadata = members_parse(value_read(&d, rt_read_u8(&d.r), 0));
     json_decref(d.handles);
     if (rt_reader_done(&d.r)) return metadata;
     json_decref(metadata);

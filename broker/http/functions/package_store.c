@@ -12,12 +12,12 @@ const char *const package_types[PACKAGE_TYPES] = {"function", "sink", "source"};
 
 // PATHS
 
-static const char *joined(struct package_access *a, const char *folder, const char *name) {
+static const char *path_join(struct package_access *a, const char *folder, const char *name) {
     return rt_arena_print(&a->arena, "%s/%s", folder, name);
 }
 
 static const char *folder_of(struct package_access *a) {
-    return joined(a, a->root, a->path);
+    return path_join(a, a->root, a->path);
 }
 
 static const char *parent_of(struct package_access *a) {
@@ -33,7 +33,7 @@ static rt_err path_find(struct package_access *a, const char *path) {
 }
 
 static rt_err version_find(struct package_access *a, const char *folder) {
-    return path_find(a, joined(a, folder, "meta"));
+    return path_find(a, path_join(a, folder, "meta"));
 }
 
 static uint64_t wall_s(const struct package_access *a) {
@@ -63,14 +63,14 @@ static bool is_abandoned(const struct package_access *a, const char *name) {
 // Ignores failures to remove old scratch files: they only take space, and the next start tries
 // again.
 rt_err package_store_open_now(struct package_access *a) {
-    const char *scratch = joined(a, a->root, SCRATCH);
+    const char *scratch = path_join(a, a->root, SCRATCH);
     struct rt_dir_listing listing;
     rt_err err = rt_dir_create_now(a->machine, a->root, &a->why);
     if (err || rt_dir_list_now(a->machine, scratch, &listing, NULL)) return err;
     for (size_t i = 0; i < listing.count; i++) {
         const char *name = listing.entries[i].name;
         if (is_abandoned(a, name))
-            RT_IGNORE(rt_path_remove_tree_now(a->machine, joined(a, scratch, name)));
+            RT_IGNORE(rt_path_remove_tree_now(a->machine, path_join(a, scratch, name)));
     }
     rt_dir_listing_fini(&listing);
     return RT_OK;
@@ -104,8 +104,8 @@ void package_access_fini(struct package_access *a) {
 // METADATA AND DELETION
 
 static rt_err scratch_file_open(struct package_access *a, const char *name) {
-    return rt_file_open_now(a->machine, joined(a, a->scratch, name), RT_FILE_WRITE | RT_FILE_CREATE,
-                            &a->file, &a->why);
+    return rt_file_open_now(a->machine, path_join(a, a->scratch, name),
+                            RT_FILE_WRITE | RT_FILE_CREATE, &a->file, &a->why);
 }
 
 static rt_err scratch_metadata_write(struct package_access *a) {
@@ -117,7 +117,7 @@ static rt_err scratch_metadata_write(struct package_access *a) {
 }
 
 rt_err package_metadata_read_now(struct package_access *a) {
-    return rt_small_file_read_now(a->machine, joined(a, folder_of(a), "meta"), &a->metadata,
+    return rt_small_file_read_now(a->machine, path_join(a, folder_of(a), "meta"), &a->metadata,
                                   &a->why);
 }
 
@@ -127,8 +127,8 @@ rt_err package_metadata_replace_now(struct package_access *a) {
     if (!err) err = scratch_create(a);
     if (!err) err = scratch_metadata_write(a);
     if (!err)
-        err = rt_path_rename_now(a->machine, joined(a, a->scratch, "meta"),
-                                 joined(a, folder, "meta"));
+        err = rt_path_rename_now(a->machine, path_join(a, a->scratch, "meta"),
+                                 path_join(a, folder, "meta"));
     if (!err) err = rt_dir_sync_now(a->machine, folder);
     RT_IGNORE(package_release_now(a));  // never fails
     return err;
@@ -136,7 +136,8 @@ rt_err package_metadata_replace_now(struct package_access *a) {
 
 static rt_err folder_delete(struct package_access *a) {
     rt_err err = scratch_create(a);
-    if (!err) err = rt_path_rename_now(a->machine, folder_of(a), joined(a, a->scratch, "deleted"));
+    if (!err)
+        err = rt_path_rename_now(a->machine, folder_of(a), path_join(a, a->scratch, "deleted"));
     if (!err) err = rt_dir_sync_now(a->machine, parent_of(a));
     RT_IGNORE(package_release_now(a));  // never fails
     return err;
@@ -146,7 +147,7 @@ static rt_err folder_delete(struct package_access *a) {
 rt_err package_delete_now(struct package_access *a) {
     const char *folder = folder_of(a);
     rt_err err = version_find(a, folder);
-    if (err == RT_ENOTFOUND) err = path_find(a, joined(a, folder, "data"));
+    if (err == RT_ENOTFOUND) err = path_find(a, path_join(a, folder, "data"));
     return err ? err : folder_delete(a);
 }
 
@@ -154,7 +155,7 @@ rt_err package_owner_delete_now(struct package_access *a) {
     const char *owner = a->path;
     rt_err err = RT_OK;
     for (size_t i = 0; i < PACKAGE_TYPES && !err; i++) {
-        a->path = joined(a, package_types[i], owner);
+        a->path = path_join(a, package_types[i], owner);
         err = path_find(a, folder_of(a));
         if (!err) err = folder_delete(a);
         if (err == RT_ENOTFOUND) err = path_find(a, a->root);
@@ -175,7 +176,7 @@ static rt_err children_find(struct package_access *a, const char *folder,
     rt_err err = rt_dir_list_now(a->machine, folder, &listing, &a->why);
     for (size_t i = 0; i < listing.count && !err && (names || !has_any); i++) {
         const char *name = listing.entries[i].name;
-        err = find(a, joined(a, folder, name));
+        err = find(a, path_join(a, folder, name));
         has_any |= !err;
         if (!err && names) rt_buf_append(names, RT_BYTES(name, strlen(name) + 1));
         if (err == RT_ENOTFOUND) err = RT_OK;
@@ -241,7 +242,7 @@ rt_err package_upload_commit_now(struct package_access *a) {
 }
 
 rt_err package_download_begin_now(struct package_access *a) {
-    rt_err err = rt_file_open_now(a->machine, joined(a, folder_of(a), "data"), RT_FILE_READ,
+    rt_err err = rt_file_open_now(a->machine, path_join(a, folder_of(a), "data"), RT_FILE_READ,
                                   &a->file, &a->why);
     return err ? err : rt_file_size_now(a->file, &a->size);
 }

@@ -30,7 +30,7 @@ static void get_metadata(struct admin_call *call) {
 static void put_metadata(struct admin_call *call) {
     struct package_call *self = package_call_begin(call);
     if (!self) return;
-    if (!package_call_take_metadata(self, rt_http_body(call->http), "modificationTime"))
+    if (!package_call_parse_metadata(self, rt_http_body(call->http), "modificationTime"))
         return admin_refuse(call, 400, PACKAGE_BAD_METADATA);
     package_call_run(self, package_metadata_replace_now, package_call_finish);
 }

@@ -218,7 +218,7 @@ void admin_metric_rows_add(struct admin_metric_rows *rows, const char *cluster,
 // PRINTING
 
 // Prints an integer backwards, so that it ends at `end`. Returns the beginning of the text.
-static char *whole_print(int64_t value, char *end) {
+static char *integer_print(int64_t value, char *end) {
     uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
     do {
         *--end = (char)('0' + rest % 10);
@@ -233,7 +233,7 @@ static void value_print(double value, struct rt_buf *out) {
     bool is_whole = value > -9e15 && value < 9e15 && value == (double)(int64_t)value;
     if (!is_whole) return rt_buf_print(out, "%.6f\n", value);
     *--end = '\n';
-    char *begin = whole_print((int64_t)value, end);
+    char *begin = integer_print((int64_t)value, end);
     rt_buf_append(out, RT_BYTES(begin, (size_t)(end + 1 - begin)));
 }
 

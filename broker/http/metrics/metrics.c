@@ -69,13 +69,13 @@ struct scrape {
     bool withholds_names;
 };
 
-static void header(struct rt_buf *out, const char *name, const char *help, bool is_counter) {
+static void header_print(struct rt_buf *out, const char *name, const char *help, bool is_counter) {
     rt_buf_print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name,
                  is_counter ? "counter" : "gauge");
 }
 
-static void sample(struct rt_buf *out, const char *name, const struct rt_buf *labels,
-                   double value) {
+static void sample_print(struct rt_buf *out, const char *name, const struct rt_buf *labels,
+                         double value) {
     bool is_whole = value > -9e15 && value < 9e15 && value == (double)(int64_t)value;
     rt_buf_print(out, "%s{%s} ", name, (const char *)labels->data);
     if (is_whole)
@@ -84,14 +84,14 @@ static void sample(struct rt_buf *out, const char *name, const struct rt_buf *la
         rt_buf_print(out, "%.6f\n", value);
 }
 
-static struct rt_bytes space_of(const struct broker_topic *topic) {
+static struct rt_bytes namespace_of(const struct broker_topic *topic) {
     return broker_name_namespace(&topic->name);
 }
 
 // TOTALS of the broker and its namespaces
 
-static void space_count(struct space **spaces, const struct broker_topic *topic) {
-    struct rt_bytes name = space_of(topic);
+static void namespace_topic_count(struct space **spaces, const struct broker_topic *topic) {
+    struct rt_bytes name = namespace_of(topic);
     struct space *space = NULL;
     HASH_FIND(hh, *spaces, name.data, name.size, space);
     if (!space) {
@@ -103,14 +103,15 @@ static void space_count(struct space **spaces, const struct broker_topic *topic)
     space->topics++;
 }
 
-static void spaces_print(struct scrape *scrape, struct space **spaces) {
+static void namespaces_print(struct scrape *scrape, struct space **spaces) {
     struct space *space, *next;
-    header(&scrape->piece, "pulsar_topics_count", "Topics of a namespace that are loaded", false);
+    header_print(&scrape->piece, "pulsar_topics_count", "Topics of a namespace that are loaded",
+                 false);
     HASH_ITER (hh, *spaces, space, next) {
         rt_buf_clear(&scrape->labels);
         rt_metric_label(&scrape->labels, "cluster", rt_bytes_of(scrape->call.site->cluster));
         rt_metric_label(&scrape->labels, "namespace", RT_BYTES(space->name, space->size));
-        sample(&scrape->piece, "pulsar_topics_count", &scrape->labels, (double)space->topics);
+        sample_print(&scrape->piece, "pulsar_topics_count", &scrape->labels, (double)space->topics);
         HASH_DEL(*spaces, space);
         rt_free(space);
     }
@@ -121,7 +122,7 @@ static void traffic_print(struct scrape *scrape, const char *name, const char *h
     static const char *const zones[] = {[BOOKIES_ZONE_UNKNOWN] = "unknown",
                                         [BOOKIES_ZONE_OWN] = "own",
                                         [BOOKIES_ZONE_OTHER] = "other"};
-    header(&scrape->piece, name, help, true);
+    header_print(&scrape->piece, name, help, true);
     for (unsigned zone = 0; zone < BOOKIES_ZONES; zone++) {
         rt_buf_print(&scrape->piece, "%s{%s,bookie_zone=\"%s\"} %" PRIu64 "\n", name,
                      (const char *)scrape->labels.data, zones[zone], bytes[zone]);
@@ -170,8 +171,8 @@ static void gauges_print(struct scrape *scrape) {
          (double)scrape->totals.cached},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        header(&scrape->piece, rows[i].name, rows[i].help, false);
-        sample(&scrape->piece, rows[i].name, &scrape->labels, rows[i].value);
+        header_print(&scrape->piece, rows[i].name, rows[i].help, false);
+        sample_print(&scrape->piece, rows[i].name, &scrape->labels, rows[i].value);
     }
 }
 
@@ -179,10 +180,10 @@ static void broker_print(struct scrape *scrape) {
     rt_buf_clear(&scrape->labels);
     rt_metric_label(&scrape->labels, "cluster", rt_bytes_of(scrape->call.site->cluster));
     gauges_print(scrape);
-    header(&scrape->piece, "geminga_broker_lost_entries_total",
-           "Entries that no bookie has any more and subscriptions skipped", true);
-    sample(&scrape->piece, "geminga_broker_lost_entries_total", &scrape->labels,
-           (double)scrape->totals.lost);
+    header_print(&scrape->piece, "geminga_broker_lost_entries_total",
+                 "Entries that no bookie has any more and subscriptions skipped", true);
+    sample_print(&scrape->piece, "geminga_broker_lost_entries_total", &scrape->labels,
+                 (double)scrape->totals.lost);
     traffic_print(scrape, "geminga_broker_bookie_sent_bytes_total",
                   "Bytes sent to bookies, by their zone", scrape->totals.traffic.sent);
     traffic_print(scrape, "geminga_broker_bookie_received_bytes_total",
@@ -195,7 +196,7 @@ static void broker_print(struct scrape *scrape) {
                     &scrape->piece);
     admin_groups_print(&scrape->totals.groups, scrape->call.site->cluster, &scrape->piece);
     admin_accounts_print(rt_loop_machine(rt_http_loop(scrape->call.http)), &scrape->piece);
-    spaces_print(scrape, &scrape->spaces);
+    namespaces_print(scrape, &scrape->spaces);
 }
 
 // PIECES
@@ -219,7 +220,7 @@ static void scrape_end(struct scrape *scrape, bool is_whole) {
         rt_http_reply_abort(request);
 }
 
-static void piece_send(struct admin_call *call) {
+static void chunk_send(struct admin_call *call) {
     struct scrape *scrape = rt_container_of(call, struct scrape, call);
     bool is_late = rt_loop_now(rt_http_loop(call->http)) > scrape->until_ns;
     if (!scrape->piece.size) return scrape_end(scrape, true);
@@ -233,27 +234,27 @@ static void piece_send(struct admin_call *call) {
 
 static void totals_print(struct admin_call *call) {
     broker_print(rt_container_of(call, struct scrape, call));
-    piece_send(call);
+    chunk_send(call);
 }
 
 // COLLECTING, loop by loop
 
-static void topic_take(struct scrape *scrape, const struct broker_topic *topic) {
+static void topic_collect(struct scrape *scrape, const struct broker_topic *topic) {
     if (topic->state == BROKER_TOPIC_READY && topic->log)
         admin_metric_sums_add(&scrape->totals.topics, topic);
     scrape->totals.stalled += admin_topic_is_stalled(topic);
-    space_count(&scrape->spaces, topic);
+    namespace_topic_count(&scrape->spaces, topic);
     if (!scrape->withholds_names)
         admin_metric_rows_add(&scrape->rows, scrape->call.site->cluster, topic);
 }
 
 static void topics_begin(struct admin_call *call);
 
-static void slice_run(struct rt_task *task) {
+static void topics_collect(struct rt_task *task) {
     struct scrape *scrape = rt_container_of(task, struct scrape, collecting);
     struct admin_call *call = &scrape->call;
     for (unsigned i = 0; i < SLICE && scrape->walk.next; i++) {
-        topic_take(scrape, scrape->walk.next);
+        topic_collect(scrape, scrape->walk.next);
         scrape->walk.next = scrape->walk.next->hh.next;
     }
     if (scrape->walk.next) return rt_defer(call->site->topics->loop, &scrape->collecting);
@@ -275,27 +276,27 @@ static void topics_begin(struct admin_call *call) {
     admin_groups_count(call->site->topics, &scrape->totals.groups);
     broker_walk_add(call->site->topics, &scrape->walk);
     scrape->walk.next = call->site->topics->items;
-    rt_task_init(&scrape->collecting, slice_run, "broker.metrics_of_topics");
-    slice_run(&scrape->collecting);
+    rt_task_init(&scrape->collecting, topics_collect, "broker.metrics_of_topics");
+    topics_collect(&scrape->collecting);
 }
 
-static void process_go_on(struct scrape *scrape) {
+static void process_scrape_continue(struct scrape *scrape) {
     struct admin_call *call = &scrape->call;
     if (rt_metrics_scrape_next(scrape->process, &scrape->piece, PIECE_SIZE))
-        return piece_send(call);
+        return chunk_send(call);
     rt_metrics_scrape_free(scrape->process);
     scrape->process = NULL;
     if (call->admin->pair) call->admin->pair->metrics_print(call->admin->pair, &scrape->piece);
-    if (!has_broker(scrape)) return piece_send(call);
+    if (!has_broker(scrape)) return chunk_send(call);
     topics_begin(call);
 }
 
-static void scrape_run(struct rt_task *task) {
+static void scrape_continue(struct rt_task *task) {
     struct scrape *scrape = rt_container_of(task, struct scrape, task);
     rt_buf_clear(&scrape->piece);
-    if (scrape->process) return process_go_on(scrape);
+    if (scrape->process) return process_scrape_continue(scrape);
     if (has_broker(scrape)) admin_metric_rows_print(&scrape->rows, PIECE_SIZE, &scrape->piece);
-    piece_send(&scrape->call);
+    chunk_send(&scrape->call);
 }
 
 static void scrape_drained(struct rt_http_drain *drain) {
@@ -346,7 +347,7 @@ static void get_metrics(struct admin_call *call) {
     scrape->until_ns = rt_loop_now(loop) + SCRAPE_NS;
     scrape->process = rt_metrics_scrape_new(rt_loop_machine(loop)->metrics);
     scrape->drain.drained = scrape_drained;
-    rt_task_init(&scrape->task, scrape_run, "broker.metrics");
+    rt_task_init(&scrape->task, scrape_continue, "broker.metrics");
     rt_http_on_drained(call->http, &scrape->drain);
     rt_http_reply_begin(call->http, 200, PAGE_TYPE);
     rt_defer(loop, &scrape->task);

@@ -37,7 +37,7 @@ struct telemetry {
 
 // COLLECTING, on the loop of a shard
 
-static void on_slice(struct rt_task *task);
+static void on_topics_encoded(struct rt_task *task);
 static void on_abandoned(struct rt_task *task);
 
 static void walk_end(struct telemetry *self) {
@@ -45,7 +45,7 @@ static void walk_end(struct telemetry *self) {
     self->has_walk = false;
 }
 
-static void slice_take(struct rt_task *task) {
+static void topics_collect(struct rt_task *task) {
     struct telemetry *self = rt_container_of(task, struct telemetry, task);
     struct broker_topics *topics = self->site->shards[self->shard].topics;
     self->topics.now_ns = rt_machine_wall_ns(rt_loop_machine(topics->loop));
@@ -66,7 +66,7 @@ static void slice_take(struct rt_task *task) {
     otlp_topics_clear(&self->topics);
     self->is_over_limit = self->walk.next && self->topic_count == TOPICS_MAX;
     if (!self->walk.next || self->is_over_limit) walk_end(self);
-    rt_task_init(task, on_slice, "telemetry.slice");
+    rt_task_init(task, on_topics_encoded, "telemetry.slice");
     rt_post(self->loop, task);
 }
 
@@ -112,19 +112,19 @@ static void on_abandoned(struct rt_task *task) {
     round_end(rt_container_of(task, struct telemetry, task));
 }
 
-static void round_go_on(struct telemetry *self) {
+static void round_continue(struct telemetry *self) {
     if (self->closed) return round_end(self);
-    if (self->has_walk) return shard_visit(self, slice_take);
+    if (self->has_walk) return shard_visit(self, topics_collect);
     if (self->is_over_limit)
         rt_log_warn("telemetry", "exported the metrics of some topics only limit=%d", TOPICS_MAX);
     if (self->is_over_limit || self->shard + 1 == self->site->shard_count) return round_end(self);
     self->shard++;
-    shard_visit(self, slice_take);
+    shard_visit(self, topics_collect);
 }
 
 // Returns the pause before a retry: the seconds of Retry-After, or else an exponential backoff,
 // whose jitter keeps brokers apart.
-static uint64_t pause_draw(struct telemetry *self) {
+static uint64_t retry_delay_ns(struct telemetry *self) {
     struct rt_bytes given = rt_fetch_field(&self->fetch, "retry-after");
     char text[8] = {0}, *end = NULL;
     if (given.size > 0 && given.size < sizeof(text)) memcpy(text, given.data, given.size);
@@ -139,7 +139,7 @@ static bool retry_plan(struct telemetry *self, rt_err err) {
     int status = self->fetch.status;
     bool may_pass = err || status == 429 || status == 502 || status == 503 || status == 504;
     if (!may_pass || self->tries == TRIES_MAX) return false;
-    uint64_t pause_ns = pause_draw(self);
+    uint64_t pause_ns = retry_delay_ns(self);
     if (rt_loop_now(self->loop) + pause_ns >= self->next_round_ns) return false;
     self->is_pausing = true;
     rt_timer_after(&self->retry, pause_ns);
@@ -164,7 +164,7 @@ static void on_answer(struct rt_fetch *fetch, rt_err err) {
     self->is_failure_logged |= !is_taken;
     // Goes on after 400 and 413 too: a refusal of this body says nothing about the bodies for other
     // topics.
-    if (is_taken || fetch->status == 400 || fetch->status == 413) return round_go_on(self);
+    if (is_taken || fetch->status == 400 || fetch->status == 413) return round_continue(self);
     round_end(self);
 }
 
@@ -186,9 +186,9 @@ static void request_send(struct rt_timer *retry) {
     rt_fetch_start(&self->fetch, self->loop);
 }
 
-static void on_slice(struct rt_task *task) {
+static void on_topics_encoded(struct rt_task *task) {
     struct telemetry *self = rt_container_of(task, struct telemetry, task);
-    if (self->closed || !self->body.size) return round_go_on(self);
+    if (self->closed || !self->body.size) return round_continue(self);
     self->tries = 0;
     request_send(&self->retry);
 }
@@ -199,7 +199,7 @@ static void round_begin(struct rt_timer *timer) {
     self->shard = self->topic_count = 0;
     self->is_over_limit = self->has_sent = self->has_failed = false;
     self->next_round_ns = rt_loop_now(self->loop) + self->settings.interval_ms * RT_NS_PER_MS;
-    shard_visit(self, slice_take);
+    shard_visit(self, topics_collect);
 }
 
 struct telemetry *telemetry_open(struct rt_loop *loop, const struct broker_admin_site *site,

@@ -131,7 +131,7 @@ static void url_read(const struct rt_machine *machine, struct telemetry_settings
     rt_buf_fini(&url);
 }
 
-static bool is_wanted(const struct rt_machine *machine) {
+static bool is_export_enabled(const struct rt_machine *machine) {
     const char *disabled = read_text(machine, "OTEL_SDK_DISABLED");
     const char *exporter = read_text(machine, "OTEL_METRICS_EXPORTER");
     const char *protocol = read_exporter_text(machine, "PROTOCOL");
@@ -163,7 +163,7 @@ bool telemetry_settings_read(const struct rt_machine *machine,
                              const struct telemetry_identity *identity,
                              struct telemetry_settings *settings) {
     *settings = (struct telemetry_settings){0};
-    if (!is_wanted(machine)) return false;
+    if (!is_export_enabled(machine)) return false;
     const char *headers = read_exporter_text(machine, "HEADERS");
     settings->headers = rt_alloc_zero(HEADERS_MAX, sizeof(char *));
     header_add(settings, "Content-Type", "application/x-protobuf");

@@ -28,7 +28,7 @@ static struct split_call *split_of(struct admin_call *call) {
     return rt_container_of(call, struct split_call, call);
 }
 
-static struct rt_bytes space_of(struct admin_call *call) {
+static struct rt_bytes namespace_of(struct admin_call *call) {
     return rt_bytes_of(rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                       admin_param(call, "namespace")));
 }
@@ -60,7 +60,7 @@ static bool bundles_change(struct admin_call *call, json_t *record) {
 // as in Pulsar.
 static bool unloads(struct admin_call *call) {
     return admin_query_is_true(call, "unload", false) &&
-           !broker_owners_transfer(call->site->owners);
+           !broker_owners_can_transfer(call->site->owners);
 }
 
 static void on_released(struct broker_release *release) {
@@ -71,17 +71,17 @@ static void record_changed(struct admin_call *call, rt_err err) {
     struct split_call *own = split_of(call);
     if (err || !unloads(call)) return admin_finish(call, err);
     own->release.done = on_released;
-    broker_owners_release(call->site->owners, space_of(call), &own->range, &own->release);
+    broker_owners_release(call->site->owners, namespace_of(call), &own->range, &own->release);
 }
 
 static void record_change(struct admin_call *call) {
-    if (admin_path(call, "/admin/local-policies/%s/%s", admin_param(call, "tenant"),
-                   admin_param(call, "namespace")))
+    if (admin_path_set(call, "/admin/local-policies/%s/%s", admin_param(call, "tenant"),
+                       admin_param(call, "namespace")))
         admin_update_or_create(call, bundles_change, record_changed);
 }
 
-static void on_split(struct broker_split *split, rt_err err) {
-    struct split_call *own = rt_container_of(split, struct split_call, split);
+static void on_split(struct broker_split *split_start, rt_err err) {
+    struct split_call *own = rt_container_of(split_start, struct split_call, split);
     if (err == RT_EBUSY)
         admin_refuse(&own->call, 503, "The bundle is being moved or split: try again");
     else if (err == RT_ENOTFOUND || err == RT_EINVAL)
@@ -95,18 +95,19 @@ static void split_here(struct admin_call *call) {
     if (unloads(call)) return record_change(call);
     own->split = (struct broker_split){
         .done = on_split, .boundaries = own->boundaries, .count = own->boundary_count};
-    if (!broker_owners_split(call->site->owners, space_of(call), &own->range, &own->split))
+    if (!broker_owners_split(call->site->owners, namespace_of(call), &own->range, &own->split))
         record_change(call);
 }
 
 // As in Pulsar, the call succeeds without a change if there is no boundary. The bundle's owner does
 // the split with Pulsar's extensible load manager, or if the bundle is to be unloaded.
-static void split(struct admin_call *call) {
+static void split_start(struct admin_call *call) {
     struct split_call *own = split_of(call);
     if (!own->boundary_count) return admin_reply_empty(call);
-    if (!broker_owners_transfer(call->site->owners) && !unloads(call)) return record_change(call);
+    if (!broker_owners_can_transfer(call->site->owners) && !unloads(call))
+        return record_change(call);
     own->search = (struct admin_search){
-        .ask = {.space = space_of(call), .hash = own->range.low, .only_looks = true},
+        .ask = {.space = namespace_of(call), .hash = own->range.low, .only_looks = true},
         .here = split_here};
     admin_search(call, &own->search);
 }
@@ -123,7 +124,7 @@ static int hash_compare(const void *a, const void *b) {
 static void boundaries_choose(struct admin_call *call) {
     struct split_call *own = split_of(call);
     size_t count = own->hash_count, kept = 0;
-    bool is_system = rt_bytes_equal(space_of(call), RT_BYTES_LITERAL(BROKER_LEADER_SPACE));
+    bool is_system = rt_bytes_equal(namespace_of(call), RT_BYTES_LITERAL(BROKER_LEADER_SPACE));
     if (count < 2 && !is_system) own->boundary_count = 0;
     if (count >= 2 && own->algorithm == TOPIC_COUNT_EQUALLY) {
         qsort(own->hashes, count, sizeof(own->hashes[0]), hash_compare);
@@ -138,7 +139,7 @@ static void boundaries_choose(struct admin_call *call) {
         if (is_new && at > own->range.low && at < own->range.high) own->boundaries[kept++] = at;
     }
     own->boundary_count = kept;
-    split(call);
+    split_start(call);
 }
 
 static void hash_add(struct split_call *own, struct rt_bytes full) {
@@ -178,7 +179,7 @@ static void on_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err) call->steps.record.name_count = 0;
     unsigned shard =
-        admin_shard_of_space(call, admin_param(call, "tenant"), admin_param(call, "namespace"));
+        admin_shard_of_namespace(call, admin_param(call, "tenant"), admin_param(call, "namespace"));
     admin_visit(call, shard, topics_hash);
 }
 
@@ -189,10 +190,10 @@ static void range_split(struct admin_call *call, struct broker_range range) {
         own->boundaries = rt_arena_zero(call->arena, 1, sizeof(own->boundaries[0]));
         own->boundaries[0] = range.low + (range.high - range.low) / 2;
         own->boundary_count = 1;
-        return split(call);
+        return split_start(call);
     }
-    if (admin_path(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
-                   admin_param(call, "namespace")))
+    if (admin_path_set(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
+                       admin_param(call, "namespace")))
         admin_list(call, on_listed);
 }
 
@@ -233,16 +234,16 @@ static void largest_split(struct admin_call *call) {
     range_split(call, range);
 }
 
-static void bundles_read(struct admin_call *call, rt_err err) {
+static void on_bundles_read(struct admin_call *call, rt_err err) {
     const char *name = admin_param(call, "bundle");
     struct broker_range range;
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     if (strcmp(name, "LARGEST") == 0 || strcmp(name, "HOT") == 0) {
         split_of(call)->counts =
             rt_arena_zero(call->arena, broker_bundles_count(call->body), sizeof(size_t));
         return admin_visit_all(call, bundles_count, largest_split);
     }
-    if (admin_bundle_take(call, &range)) range_split(call, range);
+    if (admin_bundle_parse(call, &range)) range_split(call, range);
 }
 
 // THE REQUEST
@@ -265,7 +266,7 @@ static bool algorithm_read(struct admin_call *call) {
 static bool positions_read(struct admin_call *call) {
     struct split_call *own = split_of(call);
     if (own->algorithm != SPECIFIED_POSITIONS) return true;
-    if (!admin_body(call)) return false;
+    if (!admin_body_parse(call)) return false;
     size_t count = json_array_size(call->body);
     own->boundaries = rt_arena_zero(call->arena, count + 1, sizeof(own->boundaries[0]));
     for (size_t i = 0; i < count; i++) {
@@ -286,7 +287,7 @@ static bool positions_read(struct admin_call *call) {
 }
 
 static void put_split(struct admin_call *call) {
-    if (algorithm_read(call) && positions_read(call)) admin_bundles(call, bundles_read);
+    if (algorithm_read(call) && positions_read(call)) admin_bundles_read(call, on_bundles_read);
 }
 
 static const struct admin_route routes[] = {

@@ -7,13 +7,13 @@
 #include "broker/http/call/peer_urls.h"
 #include "broker/topic/departures.h"
 
-static void bundles_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+static void on_bundles_read(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_namespace(call, err);
     admin_reply_json(call, json_incref(call->body));
 }
 
 static void get_bundles(struct admin_call *call) {
-    admin_bundles(call, bundles_read);
+    admin_bundles_read(call, on_bundles_read);
 }
 
 // Lists the non-persistent topics of a bundle. They exist only while they are used.
@@ -40,15 +40,15 @@ static void bundle_list(struct admin_call *call) {
     admin_reply_json(call, names);
 }
 
-static void bundle_read(struct admin_call *call, rt_err err) {
+static void on_bundle_read(struct admin_call *call, rt_err err) {
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
-    if (err) return admin_finish_space(call, err);
-    if (admin_bundle_take(call, &rt_container_of(call, struct bundle_call, call)->range))
-        admin_visit(call, admin_shard_of_space(call, tenant, space), bundle_list);
+    if (err) return admin_finish_namespace(call, err);
+    if (admin_bundle_parse(call, &rt_container_of(call, struct bundle_call, call)->range))
+        admin_visit(call, admin_shard_of_namespace(call, tenant, space), bundle_list);
 }
 
 static void get_bundle_topics(struct admin_call *call) {
-    admin_bundles(call, bundle_read);
+    admin_bundles_read(call, on_bundle_read);
 }
 
 // UNLOADING closes the topics and gives up the ownership of their bundles. The next lookup decides
@@ -70,19 +70,19 @@ static struct unload_call *unload_of(struct admin_call *call) {
     return rt_container_of(call, struct unload_call, call);
 }
 
-static void move(struct admin_call *call);
+static void bundle_move(struct admin_call *call);
 static void transfer_check(struct unload_call *self);
 static bool is_destination(const struct unload_call *self);
 
 // With Pulsar's extensible load manager giving up a bundle includes moving it.
 static bool transfers(const struct unload_call *self) {
-    return broker_owners_transfer(self->call.site->owners);
+    return broker_owners_can_transfer(self->call.site->owners);
 }
 
-static void unloaded(struct broker_release *release) {
+static void on_released(struct broker_release *release) {
     struct unload_call *self = rt_container_of(release, struct unload_call, release);
     if (self->release.to) return transfer_check(self);
-    if (self->destination && !self->is_kept) return move(&self->call);
+    if (self->destination && !self->is_kept) return bundle_move(&self->call);
     admin_reply_empty(&self->call);
 }
 
@@ -93,22 +93,22 @@ static void unload(struct admin_call *call) {
                        admin_param(&self->call, "namespace"));
     if (self->attempts >= MOVE_ATTEMPTS_MAX)
         return admin_refuse(call, 503, "Other brokers keep taking the bundle first: try again");
-    self->release.done = unloaded;
+    self->release.done = on_released;
     self->release.moves = self->destination && !self->is_kept && !is_destination(self);
     self->release.to = self->release.moves && transfers(self) ? self->destination : NULL;
     broker_owners_release(self->call.site->owners, rt_bytes_of(space), &self->range,
                           &self->release);
 }
 
-static void unload_space(struct admin_call *call, rt_err err) {
+static void unload_namespace(struct admin_call *call, rt_err err) {
     struct unload_call *self = unload_of(call);
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     self->range = (struct broker_range){0, UINT32_MAX};
     admin_bundle_calls(call, &self->shares, unload);
 }
 
 static void put_unload(struct admin_call *call) {
-    admin_bundles(call, unload_space);
+    admin_bundles_read(call, unload_namespace);
 }
 
 // MOVING a bundle to a given broker: its owner gives it up and then sends the same request to that
@@ -131,7 +131,7 @@ static struct broker_peers *peers_of(const struct admin_call *call) {
 }
 
 // Remembers the destination if this broker is the leader.
-static bool destination_keep(struct unload_call *self) {
+static bool destination_reserve(struct unload_call *self) {
     struct admin_call *call = &self->call;
     struct broker_peers *peers = peers_of(call);
     const struct broker_peer *peer = broker_peers_find(peers, self->destination);
@@ -151,12 +151,12 @@ static const struct broker_peer *peer_with(const struct admin_call *call,
     return peer ? peer : admin_peer_at(peers_of(call), urls->web_tls);
 }
 
-static void elsewhere(struct admin_call *call) {
+static void on_owner_elsewhere(struct admin_call *call) {
     struct unload_call *self = unload_of(call);
     const struct admin_search *search = &self->shares.search;
     const struct broker_urls *urls = &search->ask.urls;
     bool is_direct = broker_peer_takes_bundles(peer_with(call, urls));
-    bool is_kept = self->is_kept || (self->destination && !is_direct && destination_keep(self));
+    bool is_kept = self->is_kept || (self->destination && !is_direct && destination_reserve(self));
     if (!is_kept) return admin_search_redirect(call, search);
     admin_redirect(call, urls, true, destination_name);
 }
@@ -167,7 +167,7 @@ static void bundle_taken(struct admin_call *call) {
 
 // Tells the clients where the topics are now. They look them up if the new broker has several
 // addresses, since only a lookup names the listener that a client uses.
-static void clients_tell(struct unload_call *self, bool is_moved) {
+static void clients_notify(struct unload_call *self, bool is_moved) {
     struct admin_call *call = &self->call;
     const struct broker_admin_site *site = call->site;
     const struct broker_peer *peer = broker_peers_find(peers_of(call), self->destination);
@@ -185,7 +185,7 @@ static void clients_tell(struct unload_call *self, bool is_moved) {
 
 static void on_moved(struct admin_forward *forward) {
     bool is_moved = admin_forward_is_ok(forward);
-    clients_tell(unload_of(forward->call), is_moved);
+    clients_notify(unload_of(forward->call), is_moved);
     if (!forward->peer.status)
         return admin_refuse(forward->call, 503,
                             "The destination broker %s did not answer, and may not have the bundle",
@@ -206,16 +206,16 @@ static struct admin_search *search_of(struct unload_call *self, bool takes) {
                                                         .needs_sync = takes,
                                                         .only_looks = !takes},
                                                 .here = takes ? bundle_taken : unload,
-                                                .elsewhere = elsewhere};
+                                                .elsewhere = on_owner_elsewhere};
     return &self->shares.search;
 }
 
-static void move(struct admin_call *call) {
+static void bundle_move(struct admin_call *call) {
     struct unload_call *self = unload_of(call);
     const struct broker_peer *peer = broker_peers_find(peers_of(call), self->destination);
     struct broker_urls urls;
     if (is_destination(self)) return admin_search(call, search_of(self, true));
-    if (!peer) clients_tell(self, false);
+    if (!peer) clients_notify(self, false);
     if (!peer)
         return admin_refuse(call, 503,
                             "The destination broker %s is not active any more: name another one",
@@ -231,7 +231,7 @@ static void move(struct admin_call *call) {
 static void on_new_owner(struct admin_call *call) {
     const struct unload_call *self = unload_of(call);
     const struct broker_ask *ask = &self->shares.search.ask;
-    if (ask->owner == BROKER_OWNER_NOBODY) return move(call);
+    if (ask->owner == BROKER_OWNER_NOBODY) return bundle_move(call);
     const struct broker_peer *owner =
         ask->owner == BROKER_OWNER_OTHER ? peer_with(call, &ask->urls) : NULL;
     if (owner && strcmp(owner->id, self->destination) == 0) return admin_reply_empty(call);
@@ -261,12 +261,12 @@ static void leader_redirect(struct admin_call *call) {
 static void unload_bundle(struct admin_call *call, rt_err err) {
     struct unload_call *self = unload_of(call);
     const struct broker_admin_site *site = call->site;
-    if (err) return admin_finish_space(call, err);
-    if (!admin_bundle_take(call, &self->range)) return;
+    if (err) return admin_finish_namespace(call, err);
+    if (!admin_bundle_parse(call, &self->range)) return;
     bool is_pulsars =
         self->destination && !is_destination(self) &&
         !broker_peer_takes_bundles(broker_peers_find(peers_of(call), self->destination));
-    self->is_kept = is_pulsars && destination_keep(self);
+    self->is_kept = is_pulsars && destination_reserve(self);
     if (is_pulsars && !self->is_kept) return leader_redirect(call);
     bool is_here =
         broker_owners_have(site->owners, site->topics->loop, &search_of(self, false)->ask);
@@ -286,7 +286,7 @@ static void put_unload_bundle(struct admin_call *call) {
     if (self->destination && !is_destination(self) && !broker_peers_find(peers_of(call), broker))
         return admin_refuse(call, 409,
                             "Not allowed unload namespace bundle to inactive destination broker");
-    admin_bundles(call, unload_bundle);
+    admin_bundles_read(call, unload_bundle);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"

@@ -25,12 +25,12 @@ static struct definitions_call *self_of(struct admin_call *call) {
 
 // THE NAMESPACE
 
-static void space_read(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct definitions_call *self = self_of(call);
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
-    json_t *partners = broker_definition_partners(record, call->site->cluster);
+    json_t *partners = broker_definition_peer_clusters(record, call->site->cluster);
     const char *cluster = admin_query(call, "cluster");
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     self->lists_cluster = cluster && rt_json_has_text(partners, cluster);
@@ -41,22 +41,22 @@ static void space_read(struct admin_call *call, rt_err err) {
     self->next(call);
 }
 
-static void space_require(struct admin_call *call, admin_handler *next) {
+static void namespace_require(struct admin_call *call, admin_handler *next) {
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
     if (!admin_name_is_valid(tenant) || !admin_name_is_valid(space))
         return admin_refuse(call, 412, "Namespace name is not valid");
     self_of(call)->space = rt_arena_print(call->arena, "%s/%s", tenant, space);
     self_of(call)->next = next;
-    if (admin_space_path(call)) admin_read(call, space_read);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 static bool options_path(struct admin_call *call) {
-    return admin_path(call, BROKER_DEFINITIONS_ROOT "/%s/" BROKER_DEFINITION_OPTIONS,
-                      self_of(call)->space);
+    return admin_path_set(call, BROKER_DEFINITIONS_ROOT "/%s/" BROKER_DEFINITION_OPTIONS,
+                          self_of(call)->space);
 }
 
 // Sets `options` to NULL if there are none. Returns false after refusing the call.
-static bool options_take(struct admin_call *call, rt_err err, json_t **options) {
+static bool options_parse(struct admin_call *call, rt_err err, json_t **options) {
     *options = err ? NULL : admin_record(call);
     if (err && err != RT_ENOTFOUND) admin_refuse_err(call, err, NULL);
     return err ? err == RT_ENOTFOUND : *options != NULL;
@@ -67,10 +67,11 @@ static bool options_take(struct admin_call *call, rt_err err, json_t **options) 
 static void options_reply(struct admin_call *call, rt_err err) {
     json_t *options, *kinds = NULL, *is_optional;
     const char *kind;
-    if (!options_take(call, err, &options)) return;
+    if (!options_parse(call, err, &options)) return;
     kinds = broker_definitions_kinds(call->site->service);
     json_object_foreach(kinds, kind, is_optional) {
-        bool travels = broker_definition_kind_travels(options, kind, json_is_true(is_optional));
+        bool travels =
+            broker_definition_kind_is_replicated(options, kind, json_is_true(is_optional));
         json_object_set_new(kinds, kind, json_boolean(travels && !self_of(call)->is_inherited));
     }
     json_decref(options);
@@ -82,7 +83,7 @@ static void options_get(struct admin_call *call) {
 }
 
 static void get_options(struct admin_call *call) {
-    space_require(call, options_get);
+    namespace_require(call, options_get);
 }
 
 // Returns the first member of the body's list that is no kind, or NULL.
@@ -98,7 +99,7 @@ static const char *unknown_kind(struct admin_call *call, const char *member) {
     return unknown;
 }
 
-static bool space_share(struct admin_call *call, json_t *record) {
+static bool sharing_begin(struct admin_call *call, json_t *record) {
     if (broker_sharing_of(record).is_inherited)
         broker_sharing_begin(record, broker_stats_now_ms(call->site->topics));
     return true;
@@ -108,7 +109,7 @@ static bool space_share(struct admin_call *call, json_t *record) {
 // replicated in between.
 static void options_stored(struct admin_call *call, rt_err err) {
     if (err || !self_of(call)->is_inherited) return admin_finish(call, err);
-    if (admin_space_path(call)) admin_update(call, space_share, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, sharing_begin, admin_finish_namespace);
 }
 
 // Stores the options with the current time, but only if they have changed: a new time makes earlier
@@ -127,7 +128,7 @@ static void options_compare(struct admin_call *call, rt_err err) {
 }
 
 static void options_put(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     json_t *include = json_object_get(call->body, "include");
     json_t *exclude = json_object_get(call->body, "exclude");
     if (!json_is_object(call->body) ||
@@ -143,33 +144,33 @@ static void options_put(struct admin_call *call) {
 }
 
 static void put_options(struct admin_call *call) {
-    space_require(call, options_put);
+    namespace_require(call, options_put);
 }
 
 // RECORDS OF ANOTHER CLUSTER
 
-static void on_taken(struct broker_definitions_intake *intake, rt_err err, json_t *answer) {
+static void on_imported(struct broker_definitions_intake *intake, rt_err err, json_t *answer) {
     struct admin_call *call = &rt_container_of(intake, struct definitions_call, intake)->call;
     if (err == RT_EINVAL) return admin_refuse(call, 400, "The body is no list of definitions");
     if (err) return admin_refuse(call, 503, "The definitions are not stored yet: try again");
     admin_reply_json(call, answer);
 }
 
-static void records_take(struct admin_call *call) {
+static void records_import(struct admin_call *call) {
     struct definitions_call *self = self_of(call);
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     self->intake = (struct broker_definitions_intake){
         .space = self->space,
         .cluster = admin_param(call, "sender"),
         .records = strcmp(call->route->method, "POST") == 0 ? call->body : NULL,
-        .done = on_taken};
+        .done = on_imported};
     call->audit_detail =
         rt_arena_print(call->arena, "%zu definitions", json_array_size(call->body));
-    broker_definitions_take(call->site->service, &self->intake);
+    broker_definitions_receive(call->site->service, &self->intake);
 }
 
-static void exchange(struct admin_call *call) {
-    space_require(call, records_take);
+static void records_exchange(struct admin_call *call) {
+    namespace_require(call, records_import);
 }
 
 // THE IDENTITY OF A TOPIC. The deletion is read after the topic, since it is written before the
@@ -188,12 +189,12 @@ static void on_deletion(struct broker_steps *steps, rt_err err) {
     identity_reply(call, true, err ? NULL : broker_deletion_of_record(steps->record.data));
 }
 
-static void deletion_read(struct admin_call *call, rt_err err) {
+static void deletion_fetch(struct admin_call *call, rt_err err) {
     struct definitions_call *self = self_of(call);
     struct rt_buf path = {0};
     json_t *options;
-    if (!options_take(call, err, &options)) return;
-    bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    if (!options_parse(call, err, &options)) return;
+    bool travels = broker_definition_kind_is_replicated(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
     if (!travels) return identity_reply(call, false, NULL);
     broker_definition_path(rt_bytes_of(self->space), BROKER_KIND_DELETIONS,
@@ -219,7 +220,7 @@ static void on_topic(struct broker_record_watch *watch, rt_err err,
     rt_buf_fini(&text);
     json_decref(identity);
     if (!self->lists_cluster || self->is_inherited) return identity_reply(call, false, NULL);
-    if (options_path(call)) admin_read(call, deletion_read);
+    if (options_path(call)) admin_read(call, deletion_fetch);
 }
 
 static void topic_read(struct admin_call *call) {
@@ -230,8 +231,8 @@ static void topic_read(struct admin_call *call) {
 
 static void get_identity(struct admin_call *call) {
     struct definitions_call *self = self_of(call);
-    if (!admin_topic(call, &self->topic)) return;
-    if (self->topic.partition < 0) return space_require(call, topic_read);
+    if (!admin_topic_require(call, &self->topic)) return;
+    if (self->topic.partition < 0) return namespace_require(call, topic_read);
     admin_refuse(call, 412, "A partition has the identity of its partitioned topic");
 }
 
@@ -242,9 +243,9 @@ static const struct admin_route routes[] = {
      "Get which kinds of definitions are replicated"},
     {"POST", SPACE_PATH "/replicatedDefinitions", ADMIN_SUPERUSER, put_options, CALL,
      "Choose the kinds of definitions that are replicated"},
-    {"GET", SPACE_PATH "/definitions/:sender", ADMIN_SUPERUSER, exchange, CALL,
+    {"GET", SPACE_PATH "/definitions/:sender", ADMIN_SUPERUSER, records_exchange, CALL,
      "For another cluster: get the digests of the replicated definitions"},
-    {"POST", SPACE_PATH "/definitions/:sender", ADMIN_SUPERUSER, exchange, CALL,
+    {"POST", SPACE_PATH "/definitions/:sender", ADMIN_SUPERUSER, records_exchange, CALL,
      "For another cluster: store its definitions"},
     {"GET", "/admin/v2/persistent/:tenant/:namespace/:topic/identity", ADMIN_LOOKUP, get_identity,
      CALL, "For another cluster: get the identity of a topic, and its last deletion"},

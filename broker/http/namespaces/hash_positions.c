@@ -10,7 +10,7 @@ struct positions_call {
     struct broker_range range;
     json_t *positions;
 };
-static struct positions_call *own_of(struct admin_call *call) {
+static struct positions_call *position_call_of(struct admin_call *call) {
     return rt_container_of(call, struct positions_call, call);
 }
 
@@ -42,7 +42,7 @@ static bool is_wanted(struct admin_call *call, const struct broker_name *name) {
 }
 
 static void position_add(struct admin_call *call, struct rt_bytes full) {
-    struct positions_call *own = own_of(call);
+    struct positions_call *own = position_call_of(call);
     struct broker_name name;
     bool is_here = broker_range_has(&own->range, full) && !broker_name_parse(full, &name);
     if (is_here && is_wanted(call, &name))
@@ -50,12 +50,12 @@ static void position_add(struct admin_call *call, struct rt_bytes full) {
                             json_integer(broker_bundle_hash(full)));
 }
 
-static void reply(struct admin_call *call) {
+static void positions_reply(struct admin_call *call) {
     const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                        admin_param(call, "namespace"));
     admin_reply_json(call, json_pack("{s:s, s:s, s:o}", "namespace", space, "bundle",
                                      admin_param(call, "bundle"), "topicHashPositions",
-                                     own_of(call)->positions));
+                                     position_call_of(call)->positions));
 }
 
 // Non-persistent topics exist only while they are loaded.
@@ -67,14 +67,14 @@ static void non_persistent_add(struct admin_call *call) {
     for (; topic; topic = topic->hh.next) {
         if (strncmp(topic->full, prefix, strlen(prefix)) == 0) position_add(call, topic->name.full);
     }
-    reply(call);
+    positions_reply(call);
 }
 
 static void on_listed(struct admin_call *call, rt_err err) {
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
     struct rt_buf full = {0};
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    own_of(call)->positions = json_object();
+    position_call_of(call)->positions = json_object();
     for (size_t i = 0; !err && i < call->steps.record.name_count; i++) {
         rt_buf_clear(&full);
         rt_buf_print(&full, "persistent://%s/%s/", tenant, space);
@@ -82,23 +82,23 @@ static void on_listed(struct admin_call *call, rt_err err) {
             position_add(call, rt_buf_bytes(&full));
     }
     rt_buf_fini(&full);
-    admin_visit(call, admin_shard_of_space(call, tenant, space), non_persistent_add);
+    admin_visit(call, admin_shard_of_namespace(call, tenant, space), non_persistent_add);
 }
 
 static void topics_list(struct admin_call *call) {
-    if (admin_path(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
-                   admin_param(call, "namespace")))
+    if (admin_path_set(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
+                       admin_param(call, "namespace")))
         admin_list(call, on_listed);
 }
 
-static void bundles_read(struct admin_call *call, rt_err err) {
-    struct positions_call *own = own_of(call);
-    if (err) return admin_finish_space(call, err);
-    if (admin_bundle_take(call, &own->range)) admin_bundle_calls(call, &own->bundles, topics_list);
+static void on_bundles_read(struct admin_call *call, rt_err err) {
+    struct positions_call *own = position_call_of(call);
+    if (err) return admin_finish_namespace(call, err);
+    if (admin_bundle_parse(call, &own->range)) admin_bundle_calls(call, &own->bundles, topics_list);
 }
 
 static void get_positions(struct admin_call *call) {
-    admin_bundles(call, bundles_read);
+    admin_bundles_read(call, on_bundles_read);
 }
 
 static const struct admin_route routes[] = {

@@ -9,8 +9,8 @@ static const char affinity[] = "bookieAffinityGroup",
 
 // Its record is read or changed only after that of the namespace was found.
 static bool local_path(struct admin_call *call) {
-    return admin_path(call, "/admin/local-policies/%s/%s", admin_param(call, "tenant"),
-                      admin_param(call, "namespace"));
+    return admin_path_set(call, "/admin/local-policies/%s/%s", admin_param(call, "tenant"),
+                          admin_param(call, "namespace"));
 }
 
 static json_t *member_take(struct admin_call *call, const char *name) {
@@ -33,12 +33,12 @@ static void affinity_answer(struct admin_call *call, rt_err err) {
 }
 
 static void affinity_find(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     if (local_path(call)) admin_read(call, affinity_answer);
 }
 
 static void get_affinity(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, affinity_find);
+    if (admin_namespace_path_set(call)) admin_read(call, affinity_find);
 }
 
 static bool affinity_change(struct admin_call *call, json_t *record) {
@@ -47,18 +47,19 @@ static bool affinity_change(struct admin_call *call, json_t *record) {
 }
 
 static void affinity_write(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     if (local_path(call)) admin_update_or_create(call, affinity_change, admin_finish);
 }
 
 static void set_affinity(struct admin_call *call) {
-    if (!admin_body(call) || (call->body && !admin_body_shape(call, &broker_value_bookie_affinity)))
+    if (!admin_body_parse(call) ||
+        (call->body && !admin_body_shape_check(call, &broker_value_bookie_affinity)))
         return;
-    if (admin_space_path(call)) admin_read(call, affinity_write);
+    if (admin_namespace_path_set(call)) admin_read(call, affinity_write);
 }
 
 static void delete_affinity(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, affinity_write);
+    if (admin_namespace_path_set(call)) admin_read(call, affinity_write);
 }
 
 // MIGRATION of a namespace (broker/parts/replication/migration.h). Pulsar's brokers read the flag
@@ -70,7 +71,7 @@ static bool local_migration_change(struct admin_call *call, json_t *record) {
 }
 
 static void migration_local(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     if (local_path(call)) admin_update_or_create(call, local_migration_change, admin_finish);
 }
 
@@ -86,7 +87,7 @@ static bool migration_change(struct admin_call *call, json_t *record) {
 }
 
 static void set_migration(struct admin_call *call) {
-    if (admin_body(call) && admin_space_path(call))
+    if (admin_body_parse(call) && admin_namespace_path_set(call))
         admin_update(call, migration_change, migration_local);
 }
 
@@ -106,12 +107,12 @@ static void group_answer(struct admin_call *call, rt_err err) {
 }
 
 static void group_find(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     if (local_path(call)) admin_read(call, group_answer);
 }
 
 static void get_group(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, group_find);
+    if (admin_namespace_path_set(call)) admin_read(call, group_find);
 }
 
 static bool group_change(struct admin_call *call, json_t *record) {
@@ -120,7 +121,7 @@ static bool group_change(struct admin_call *call, json_t *record) {
 }
 
 static void group_write(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     if (local_path(call)) admin_update_or_create(call, group_change, admin_finish);
 }
 
@@ -131,11 +132,11 @@ static void set_group(struct admin_call *call) {
     if (is_quoted) text = RT_BYTES(text.data + 1, text.size - 2);
     if (text.size) call->body = json_stringn((const char *)text.data, text.size);
     if (!call->body) return admin_refuse(call, 412, "anti-affinity group can't be empty");
-    if (admin_space_path(call)) admin_read(call, group_write);
+    if (admin_namespace_path_set(call)) admin_read(call, group_write);
 }
 
 static void delete_group(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, group_write);
+    if (admin_namespace_path_set(call)) admin_read(call, group_write);
 }
 
 // Lists the namespaces of a tenant that are in one group. Their records are read one after the
@@ -154,7 +155,7 @@ static void member_read(struct admin_call *call, rt_err err);
 static void member_next(struct group_call *own) {
     struct admin_call *call = &own->call;
     if (own->at == call->space_count) return admin_reply_json(call, json_incref(call->body));
-    if (admin_path(call, "/admin/local-policies/%s/%s", own->tenant, call->spaces[own->at]))
+    if (admin_path_set(call, "/admin/local-policies/%s/%s", own->tenant, call->spaces[own->at]))
         admin_read(call, member_read);
 }
 
@@ -188,7 +189,7 @@ static void list_group(struct admin_call *call) {
     const char *tenant = admin_query(call, "tenant");
     group_call_of(call)->tenant = tenant ? tenant : admin_query(call, "property");
     if (!group_call_of(call)->tenant) return admin_refuse(call, 412, "Tenant should not be null");
-    if (admin_path(call, "/admin/clusters/%s", admin_param(call, "cluster")))
+    if (admin_path_set(call, "/admin/clusters/%s", admin_param(call, "cluster")))
         admin_read(call, cluster_read);
 }
 

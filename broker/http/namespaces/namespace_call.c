@@ -17,7 +17,7 @@ static void name_add(struct namespace_call *self, struct rt_bytes full, struct b
     if (!is_kept) ++*count;
 }
 
-static void names_run(struct topic_call *topic) {
+static void topics_visit(struct topic_call *topic) {
     struct namespace_call *self = namespace_call_of(&topic->call);
     topic_run_names(topic, self->names, self->name_count, self->each, self->last);
 }
@@ -27,7 +27,7 @@ static void many_deleted(struct topic_call *topic) {
     bool *is_done = rt_arena_zero(topic->call.arena, self->name_count + 1, sizeof(*is_done));
     memcpy(is_done, topic->is_done, topic->bulk.count * sizeof(*is_done));
     topic->is_done = is_done;
-    names_run(topic);
+    topics_visit(topic);
 }
 
 // Deletes the topics, system topics last. These hold the policies of the others, with the
@@ -67,28 +67,28 @@ static void names_gather(struct admin_call *call) {
     self->names = names;
     self->name_count = count;
     if (self->deletes) return admin_visit(call, 0, many_delete);
-    names_run(&self->topic);
+    topics_visit(&self->topic);
 }
 
 static void on_listed(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     self->logs = err ? 0 : call->steps.record.name_count;
-    admin_visit(call, admin_shard_of_space(call, self->tenant, self->space), names_gather);
+    admin_visit(call, admin_shard_of_namespace(call, self->tenant, self->space), names_gather);
 }
 
 void space_run(struct namespace_call *self, topic_step *each, topic_step *last) {
     self->each = each;
     self->last = last;
-    if (admin_path(&self->topic.call, "/managed-ledgers/%s/%s/persistent", self->tenant,
-                   self->space))
+    if (admin_path_set(&self->topic.call, "/managed-ledgers/%s/%s/persistent", self->tenant,
+                       self->space))
         admin_list(&self->topic.call, on_listed);
 }
 
 // SUBSCRIPTIONS of all topics. System topics are skipped, and so are delayed messages, which are in
 // no consumer's backlog yet.
 
-static bool is_ours(const struct topic_call *self) {
+static bool is_internal_topic(const struct topic_call *self) {
     return broker_name_is_system(&self->topic->name) ||
            broker_name_holds_delays(&self->topic->name);
 }
@@ -96,7 +96,7 @@ static bool is_ours(const struct topic_call *self) {
 static void each_clear(struct topic_call *self) {
     struct rt_bytes name = namespace_call_of(&self->call)->subscription;
     struct broker_subscription *item = self->topic->subscriptions;
-    if (is_ours(self) || !self->topic->name.is_persistent) return topic_next(self);
+    if (is_internal_topic(self) || !self->topic->name.is_persistent) return topic_next(self);
     for (; item; item = item->hh.next) {
         if (name.size ? !rt_bytes_equal(rt_bytes_of(item->name), name) : item->is_system) continue;
         if (!name.size && broker_label_is_own(rt_bytes_of(item->name))) continue;
@@ -109,7 +109,7 @@ static void each_clear(struct topic_call *self) {
 static void each_unsubscribe(struct topic_call *self) {
     struct rt_bytes name = namespace_call_of(&self->call)->subscription;
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
-    if (!found || is_ours(self)) return topic_next(self);
+    if (!found || is_internal_topic(self)) return topic_next(self);
     if (found->consumer_count)
         return topic_refuse(self, 412, "Subscription has active connected consumers on %s",
                             self->topic->full);
@@ -121,29 +121,29 @@ static void run_here(struct admin_call *call) {
     space_run(self, self->each, NULL);
 }
 
-static void run_within(struct admin_call *call, rt_err err) {
+static void on_bundles_read(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     self->range = (struct broker_range){0, UINT32_MAX};
-    if (err) return admin_finish_space(call, err);
-    if (rt_http_param(call->http, "bundle") && !admin_bundle_take(call, &self->range)) return;
+    if (err) return admin_finish_namespace(call, err);
+    if (rt_http_param(call->http, "bundle") && !admin_bundle_parse(call, &self->range)) return;
     admin_bundle_calls(call, &self->shares, run_here);
 }
 
-static void run(struct admin_call *call, topic_step *each) {
+static void action_start(struct admin_call *call, topic_step *each) {
     struct namespace_call *self = namespace_call_of(call);
     self->each = each;
     self->tenant = admin_param(call, "tenant");
     self->space = admin_param(call, "namespace");
     if (rt_http_param(call->http, "subscription")) self->subscription = admin_subscription(call);
-    admin_bundles(call, run_within);
+    admin_bundles_read(call, on_bundles_read);
 }
 
 static void post_clear(struct admin_call *call) {
-    run(call, each_clear);
+    action_start(call, each_clear);
 }
 
 static void post_unsubscribe(struct admin_call *call) {
-    run(call, each_unsubscribe);
+    action_start(call, each_unsubscribe);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"
@@ -163,7 +163,7 @@ static const struct admin_route routes[] = {
 };
 const struct admin_table admin_spaces = ADMIN_TABLE(routes);
 
-struct broker_name admin_space_name(struct admin_call *call) {
+struct broker_name admin_namespace_name(struct admin_call *call) {
     return (struct broker_name){.tenant = rt_bytes_of(admin_param(call, "tenant")),
                                 .space = rt_bytes_of(admin_param(call, "namespace")),
                                 .partition = -1};

@@ -27,9 +27,9 @@ struct namespace_objects {
     admin_step *gone;
 };
 
-static void look_next(struct namespace_objects *self);
+static void lookup_next(struct namespace_objects *self);
 
-static void look_add(struct namespace_objects *self, enum look_kind kind, const char *path) {
+static void lookup_add(struct namespace_objects *self, enum look_kind kind, const char *path) {
     struct look *look = rt_arena_alloc(self->owner->topic.call.arena, sizeof(*look));
     *look = (struct look){kind, path, self->looks};
     self->looks = look;
@@ -51,7 +51,7 @@ static bool is_own_intent(const struct namespace_objects *self, struct rt_bytes 
 }
 
 static void pause_fire(struct rt_timer *timer) {
-    look_next(rt_container_of(timer, struct namespace_objects, pause));
+    lookup_next(rt_container_of(timer, struct namespace_objects, pause));
 }
 
 static void objects_await(struct namespace_objects *self) {
@@ -64,7 +64,7 @@ static void objects_await(struct namespace_objects *self) {
                  self->owner->tenant, self->owner->space);
 }
 
-static void on_looked(struct admin_call *call, rt_err err) {
+static void on_lookup_done(struct admin_call *call, rt_err err) {
     struct namespace_objects *self = namespace_call_of(call)->objects;
     const struct meta_record_op *record = &call->steps.record;
     const struct look *look = self->looks;
@@ -81,21 +81,21 @@ static void on_looked(struct admin_call *call, rt_err err) {
         const char *path = rt_arena_print(call->arena, "%s/%.*s", look->path, (int)name.size,
                                           (const char *)name.data);
         if (look->kind != PAGES)
-            look_add(self, look->kind == INTENTS ? INTENT_FOLDER : INTENT, path);
+            lookup_add(self, look->kind == INTENTS ? INTENT_FOLDER : INTENT, path);
         else if (strncmp(path, self->pages, strlen(self->pages)) == 0)
-            look_add(self, PAGE_FOLDER, path);
+            lookup_add(self, PAGE_FOLDER, path);
     }
-    look_next(self);
+    lookup_next(self);
 }
 
-static void look_next(struct namespace_objects *self) {
+static void lookup_next(struct namespace_objects *self) {
     struct admin_call *call = &self->owner->topic.call;
     if (!self->looks) return self->gone(call, RT_OK);
-    if (admin_path(call, "%s", self->looks->path))
-        (self->looks->kind == INTENT ? admin_read : admin_list)(call, on_looked);
+    if (admin_path_set(call, "%s", self->looks->path))
+        (self->looks->kind == INTENT ? admin_read : admin_list)(call, on_lookup_done);
 }
 
-void space_objects_await(struct namespace_call *owner, admin_step *gone) {
+void namespace_objects_await(struct namespace_call *owner, admin_step *gone) {
     struct admin_call *call = &owner->topic.call;
     struct namespace_objects *self = rt_arena_zero(call->arena, 1, sizeof(*self));
     const char *logs =
@@ -109,7 +109,7 @@ void space_objects_await(struct namespace_call *owner, admin_step *gone) {
     self->pages = rt_arena_text(call->arena, rt_buf_bytes(&pages));
     rt_buf_fini(&pages);
     rt_timer_init(&self->pause, call->steps.service->loop, pause_fire, "admin.objects");
-    look_add(self, PAGES, BROKER_PAGES_ROOT);
-    look_add(self, INTENTS, MANAGED_INTENTS_PATH);
-    look_next(self);
+    lookup_add(self, PAGES, BROKER_PAGES_ROOT);
+    lookup_add(self, INTENTS, MANAGED_INTENTS_PATH);
+    lookup_next(self);
 }

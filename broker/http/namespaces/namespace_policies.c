@@ -27,9 +27,9 @@ static json_t *value_in_force(struct admin_call *call, const char *path, json_t 
     return is_forced ? json_true() : value;
 }
 
-static void policy_read(struct admin_call *call, rt_err err) {
+static void on_policy_read(struct admin_call *call, rt_err err) {
     const struct broker_policy *policy = policy_of(call);
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     json_t *value = json_object_get(record, policy->namespace.member);
@@ -53,7 +53,7 @@ static void get_policy(struct admin_call *call) {
     if (policy->namespace.methods == DELETE && !policy->unset &&
         strncmp(policy->namespace.path, "remove", 6) == 0)
         return admin_refuse(call, 405, "Method not allowed");
-    if (admin_space_path(call)) admin_read(call, policy_read);
+    if (admin_namespace_path_set(call)) admin_read(call, on_policy_read);
 }
 
 // CHANGING. call->body is the new value; NULL removes the policy.
@@ -103,7 +103,7 @@ static bool policy_change(struct admin_call *call, json_t *record) {
 }
 
 static void policy_write(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, policy_change, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, policy_change, admin_finish_namespace);
 }
 
 static void set_policy(struct admin_call *call) {
@@ -111,12 +111,12 @@ static void set_policy(struct admin_call *call) {
     unsigned verb = strcmp(call->route->method, "PUT") == 0 ? PUT : POST;
     if (!policy) return admin_refuse(call, 404, "There is no such policy");
     if (!(policy->namespace.methods & verb)) return admin_refuse(call, 405, "Method not allowed");
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (strcmp(policy->namespace.path, "dispatcherPauseOnAckStatePersistent") == 0) {
         json_decref(call->body);
         call->body = json_true();  // this policy can only be switched on
     }
-    const struct broker_name space = admin_space_name(call);
+    const struct broker_name space = admin_namespace_name(call);
     struct rt_why why = {{0}};
     if (strcmp(policy->namespace.path, "properties") == 0 &&
         broker_queue_properties_check(&space, call->body, BROKER_QUEUE_OF_TOPICS, &why))
@@ -152,7 +152,7 @@ static bool quota_change(struct admin_call *call, json_t *record) {
 }
 
 static void quota_write(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, quota_change, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, quota_change, admin_finish_namespace);
 }
 
 static void delete_quota(struct admin_call *call) {
@@ -161,7 +161,7 @@ static void delete_quota(struct admin_call *call) {
 }
 
 static void set_quota(struct admin_call *call) {
-    if (admin_quota_kind(call) && admin_body(call))
+    if (admin_quota_kind(call) && admin_body_parse(call))
         admin_policy_check(call, broker_policy_of_member("backlog_quota_map"), quota_write);
 }
 
@@ -189,18 +189,18 @@ static bool property_set(struct admin_call *call, json_t *record) {
 }
 
 static void put_property(struct admin_call *call) {
-    const struct broker_name space = admin_space_name(call);
+    const struct broker_name space = admin_namespace_name(call);
     struct rt_bytes key = admin_param_text(call, "key"), value = admin_param_text(call, "value");
     struct rt_why why = {{0}};
     if (broker_queue_property_check(key, value, BROKER_QUEUE_OF_TOPICS, &why) ||
         (rt_bytes_equal(key, RT_BYTES_LITERAL(QUEUE_DEAD_LETTER_TOPIC)) &&
-         queue_target_permit(&space, value, false, &why)))
+         queue_target_check_permitted(&space, value, false, &why)))
         return admin_refuse(call, 412, "%s", why.text);
-    if (admin_space_path(call)) admin_update(call, property_set, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, property_set, admin_finish_namespace);
 }
 
-static void property_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+static void on_property_read(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     const char *value = json_string_value(json_object_get(properties_of(record), key_of(call)));
@@ -213,7 +213,7 @@ static void property_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_property(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, property_read);
+    if (admin_namespace_path_set(call)) admin_read(call, on_property_read);
 }
 
 static bool property_delete(struct admin_call *call, json_t *record) {
@@ -228,13 +228,13 @@ static bool property_delete(struct admin_call *call, json_t *record) {
 }
 
 static void property_deleted(struct admin_call *call, rt_err err) {
-    if (err || !call->body) return admin_finish_space(call, err);
+    if (err || !call->body) return admin_finish_namespace(call, err);
     admin_reply_text(call, 200,
                      rt_arena_text(call->arena, rt_bytes_of(json_string_value(call->body))));
 }
 
 static void delete_property(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, property_delete, property_deleted);
+    if (admin_namespace_path_set(call)) admin_update(call, property_delete, property_deleted);
 }
 
 // RESOURCE GROUPS. The name of the group is in the path.
@@ -244,7 +244,7 @@ static bool group_change(struct admin_call *call, json_t *record) {
 }
 
 static void group_write(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, group_change, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, group_change, admin_finish_namespace);
 }
 
 static void set_group(struct admin_call *call) {

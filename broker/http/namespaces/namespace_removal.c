@@ -67,33 +67,33 @@ enum { RECORDS = sizeof(records) / sizeof(records[0]) };
 static void topics_delete(struct namespace_call *self);
 static void topics_list(struct namespace_call *self);
 
-static bool space_path(struct namespace_call *self) {
-    return admin_path(&self->topic.call, "/admin/policies/%s/%s", self->tenant, self->space);
+static bool namespace_path_set(struct namespace_call *self) {
+    return admin_path_set(&self->topic.call, "/admin/policies/%s/%s", self->tenant, self->space);
 }
 
 // MARKING AS DELETED
 
-static bool mark(struct admin_call *call, json_t *record) {
+static bool deleted_mark(struct admin_call *call, json_t *record) {
     namespace_call_of(call)->has_credentials =
         offload_policy_has_credentials(json_object_get(record, "offload_policies"));
     json_object_set_new(record, "deleted", json_true());
     return true;
 }
 
-static bool unmark(struct admin_call *call, json_t *record) {
+static bool deleted_unmark(struct admin_call *call, json_t *record) {
     (void)call;
     json_object_set_new(record, "deleted", json_false());
     return true;
 }
 
-static void unmarked(struct admin_call *call, rt_err err) {
+static void on_unmarked(struct admin_call *call, rt_err err) {
     namespace_call_of(call)->removed(call, err && err != RT_ENOTFOUND ? err : RT_EBUSY);
 }
 
 // Gives up the deletion because the namespace is not empty, and removes its mark.
 static void removal_end(struct namespace_call *self) {
     if (!self->is_marked) return self->removed(&self->topic.call, RT_EBUSY);
-    if (space_path(self)) admin_update(&self->topic.call, unmark, unmarked);
+    if (namespace_path_set(self)) admin_update(&self->topic.call, deleted_unmark, on_unmarked);
 }
 
 static void records_delete(struct namespace_call *self);
@@ -154,8 +154,8 @@ static bool record_path(struct namespace_call *self) {
     struct rt_bytes space = rt_bytes_of(self->space);
     if (record->children == SCHEMAS) space = broker_namespace_local(space);
     if (record->children == KEPT) space = broker_namespace_cluster(space);
-    return admin_path(&self->topic.call, "%s/%s/%.*s%s", record->prefix, self->tenant,
-                      (int)space.size, (const char *)space.data, record->suffix);
+    return admin_path_set(&self->topic.call, "%s/%s/%.*s%s", record->prefix, self->tenant,
+                          (int)space.size, (const char *)space.data, record->suffix);
 }
 
 static void record_delete(struct namespace_call *self) {
@@ -247,7 +247,7 @@ static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **va
 
 // Goes on even if the time could not be stored, so that a full table does not keep namespaces from
 // being deleted.
-static void on_end_noted(struct broker_table_edit *edit, rt_err err) {
+static void on_end_recorded(struct broker_table_edit *edit, rt_err err) {
     struct namespace_call *self = rt_container_of(edit, struct namespace_call, end_edit);
     if (err) return self->removed(&self->topic.call, err);
     if (self->end_item.err)
@@ -256,7 +256,7 @@ static void on_end_noted(struct broker_table_edit *edit, rt_err err) {
     record_delete(self);
 }
 
-static void end_note(struct namespace_call *self) {
+static void end_time_record(struct namespace_call *self) {
     struct admin_call *call = &self->topic.call;
     self->end_item = (struct broker_table_item){
         .key = rt_bytes_of(rt_arena_print(call->arena, "%s/%s", self->tenant, self->space))};
@@ -265,14 +265,14 @@ static void end_note(struct namespace_call *self) {
                                                 .count = 1,
                                                 .arena = call->arena,
                                                 .merge = end_merge,
-                                                .done = on_end_noted};
+                                                .done = on_end_recorded};
     broker_table_edit_start(&self->end_edit, broker_service_tables(call->steps.service));
 }
 
 static void packages_gone(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
-    end_note(self);
+    end_time_record(self);
 }
 
 static void objects_gone(struct admin_call *call, rt_err err) {
@@ -286,7 +286,8 @@ static void records_delete(struct namespace_call *self) {
     if (self->at == RECORDS || (children == KEPT && !has_cluster(self)))
         return self->removed(&self->topic.call, RT_OK);
     if (children == SCHEMAS && has_cluster(self)) return schemas_of_topics(self);
-    if (children == NOTED && self->has_credentials) return space_objects_await(self, objects_gone);
+    if (children == NOTED && self->has_credentials)
+        return namespace_objects_await(self, objects_gone);
     if (children == NOTED) return objects_gone(&self->topic.call, RT_OK);
     if (children == END_DELETION || children == OWNERS || children == KEPT ||
         (children == DELETED_WITH_TOPICS && !self->deletes_topics))
@@ -323,7 +324,7 @@ static const struct {
                    {"/managed-ledgers", "persistent"}};
 enum { TOPIC_LISTS = sizeof(topic_lists) / sizeof(topic_lists[0]) };
 
-static void topics_look_at(struct namespace_call *self);
+static void topic_folder_list(struct namespace_call *self);
 
 static bool root_touch(struct admin_call *call, json_t *record) {
     (void)call;
@@ -338,11 +339,11 @@ static void root_next(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return self->removed(call, err);
     if (self->at == BROKER_TOPIC_ROOTS) return removal_repeat(self);
-    if (admin_path(call, "%s", broker_topic_roots[self->at++]))
+    if (admin_path_set(call, "%s", broker_topic_roots[self->at++]))
         admin_update(call, root_touch, root_next);
 }
 
-static void marked(struct admin_call *call, rt_err err) {
+static void on_marked(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
     self->is_marked = true;
@@ -350,8 +351,8 @@ static void marked(struct admin_call *call, rt_err err) {
     root_next(call, RT_OK);
 }
 
-static void space_mark(struct namespace_call *self) {
-    if (space_path(self)) admin_update(&self->topic.call, mark, marked);
+static void namespace_mark(struct namespace_call *self) {
+    if (namespace_path_set(self)) admin_update(&self->topic.call, deleted_mark, on_marked);
 }
 
 // Returns whether the topic is a system topic that is deleted with its namespace. The log of a
@@ -373,8 +374,8 @@ static void on_topics(struct admin_call *call, rt_err err) {
     }
     if (!err) self->system_topics += call->steps.record.name_count;
     if (!are_internal) return removal_end(self);
-    if (++self->at < TOPIC_LISTS) return topics_look_at(self);
-    if (!self->is_marked) return space_mark(self);
+    if (++self->at < TOPIC_LISTS) return topic_folder_list(self);
+    if (!self->is_marked) return namespace_mark(self);
     self->deletes_topics = self->keeps_user_topics = self->system_topics > 0;
     self->at = 0;
     if (self->deletes_topics)
@@ -383,21 +384,21 @@ static void on_topics(struct admin_call *call, rt_err err) {
         records_delete(self);
 }
 
-static void topics_look_at(struct namespace_call *self) {
-    if (admin_path(&self->topic.call, "%s/%s/%s/%s", topic_lists[self->at].prefix, self->tenant,
-                   self->space, topic_lists[self->at].domain))
+static void topic_folder_list(struct namespace_call *self) {
+    if (admin_path_set(&self->topic.call, "%s/%s/%s/%s", topic_lists[self->at].prefix, self->tenant,
+                       self->space, topic_lists[self->at].domain))
         admin_list(&self->topic.call, on_topics);
 }
 
 static void topics_list(struct namespace_call *self) {
     self->at = 0;
     self->system_topics = 0;
-    topics_look_at(self);
+    topic_folder_list(self);
 }
 
 // Clusters may share the record, and topics may have messages that other clusters lack. So only
 // the last cluster in its list deletes a namespace.
-bool space_may_be_removed(struct admin_call *call, const char *space) {
+bool namespace_may_be_removed(struct admin_call *call, const char *space) {
     if (broker_namespace_needs_no_record(rt_bytes_of(space))) return true;  // never replicated
     json_t *record = admin_record(call);
     if (!record) return false;
@@ -420,13 +421,13 @@ bool space_may_be_removed(struct admin_call *call, const char *space) {
     return !is_replicated && !is_foreign;
 }
 
-void space_remove(struct namespace_call *self, bool deletes_topics, admin_step *removed) {
+void namespace_remove(struct namespace_call *self, bool deletes_topics, admin_step *removed) {
     self->deletes_topics = self->is_forced = deletes_topics;
     self->is_marked = false;
     self->removed = removed;
     self->at = self->tries = 0;
     if (deletes_topics)
-        space_mark(self);
+        namespace_mark(self);
     else
         topics_list(self);
 }

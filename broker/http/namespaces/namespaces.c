@@ -12,7 +12,7 @@
 
 // LISTING AND READING
 
-static void spaces_listed(struct admin_call *call, rt_err err) {
+static void namespaces_listed(struct admin_call *call, rt_err err) {
     const char *tenant = admin_param(call, "tenant"),
                *cluster = rt_http_param(call->http, "cluster");
     json_t *names = json_array();
@@ -26,25 +26,25 @@ static void spaces_listed(struct admin_call *call, rt_err err) {
     admin_refuse_err(call, err, "Tenant not found");
 }
 
-static void list_spaces(struct admin_call *call) {
-    admin_list_spaces(call, admin_param(call, "tenant"), spaces_listed);
+static void list_namespaces(struct admin_call *call) {
+    admin_list_spaces(call, admin_param(call, "tenant"), namespaces_listed);
 }
 
-static void cluster_read(struct admin_call *call, rt_err err) {
+static void on_cluster_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    admin_list_spaces(call, admin_param(call, "tenant"), spaces_listed);
+    admin_list_spaces(call, admin_param(call, "tenant"), namespaces_listed);
 }
 
-static void list_spaces_of_cluster(struct admin_call *call) {
-    if (admin_path(call, "/admin/clusters/%s", admin_param(call, "cluster")))
-        admin_read(call, cluster_read);
+static void list_namespaces_of_cluster(struct admin_call *call) {
+    if (admin_path_set(call, "/admin/clusters/%s", admin_param(call, "cluster")))
+        admin_read(call, on_cluster_read);
 }
 
 // If the namespace does not set is_allow_auto_update_schema, the broker's default is returned,
 // because clients take the value as the one in force.
-static void space_read(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     static const char updates[] = "is_allow_auto_update_schema";
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     json_object_del(record, BROKER_NAMESPACE_ID);
@@ -64,13 +64,13 @@ static void space_read(struct admin_call *call, rt_err err) {
     admin_reply_json(call, record);
 }
 
-static void space_bundles(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
-    if (admin_space_path(call)) admin_read(call, space_read);
+static void on_bundles_read(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_namespace(call, err);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
-static void get_space(struct admin_call *call) {
-    admin_bundles(call, space_bundles);
+static void get_namespace(struct admin_call *call) {
+    admin_bundles_read(call, on_bundles_read);
 }
 
 // CREATING. The client's policies override the defaults.
@@ -81,7 +81,7 @@ static const char *own_cluster(struct admin_call *call) {
     return strcmp(cluster, "global") == 0 ? "" : cluster;
 }
 
-static json_t *space_new(const struct admin_call *call) {
+static json_t *namespace_new(const struct admin_call *call) {
     return json_pack(
         "{s:{s:{}, s:{}, s:{}}, s:[s], s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:b, s:b, s:s, "
         "s:i, s:i, s:s, s:b, s:[], s:{}, s:b}",
@@ -95,14 +95,14 @@ static json_t *space_new(const struct admin_call *call) {
 }
 
 // Copies the client's policies into `space`. Returns false after refusing the call.
-static bool space_fill(struct admin_call *call, json_t *space) {
+static bool namespace_fill(struct admin_call *call, json_t *space) {
     const char *name;
     json_t *given;
     json_object_foreach(call->body, name, given) {
         const struct broker_policy *policy = broker_policy_of_member(name);
         const json_t *standard = json_object_get(space, name);
         bool is_known = standard && json_typeof(standard) == json_typeof(given);
-        if (policy) is_known = !broker_value_shape_misses(policy->value, given);
+        if (policy) is_known = !broker_value_shape_is_absent(policy->value, given);
         if (is_known) json_object_set(space, name, given);
     }
     json_t *bundles =
@@ -125,7 +125,7 @@ static bool clusters_fit_name(struct admin_call *call, const json_t *clusters) {
 
 // Returns false after refusing the call.
 static bool queue_settings_are_valid(struct admin_call *call) {
-    const struct broker_name owner = admin_space_name(call);
+    const struct broker_name owner = admin_namespace_name(call);
     struct rt_why why = {{0}};
     if (!broker_queue_properties_check(&owner, json_object_get(call->body, "properties"),
                                        BROKER_QUEUE_OF_TOPICS, &why))
@@ -134,51 +134,51 @@ static bool queue_settings_are_valid(struct admin_call *call) {
     return false;
 }
 
-static void space_created(struct admin_call *call, rt_err err) {
+static void namespace_created(struct admin_call *call, rt_err err) {
     if (err == RT_EEXIST) return admin_replace_default(call, "Namespace already exists");
     admin_finish(call, err);
 }
 
-static void spaces_counted(struct admin_call *call, rt_err err) {
+static void namespaces_counted(struct admin_call *call, rt_err err) {
     int64_t most = call->site->config->namespaces_max;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && most && call->space_count >= (size_t)most) {
         return admin_refuse(call, 412, "Exceed the maximum number of namespace in tenant :%s",
                             admin_param(call, "tenant"));
     }
-    if (admin_space_path(call)) admin_create(call, call->body, space_created);
+    if (admin_namespace_path_set(call)) admin_create(call, call->body, namespace_created);
 }
 
 // Checks the tenant, after the policies were checked. A v1 name includes a cluster, which the
 // tenant must allow.
-static void tenant_for_new(struct admin_call *call, rt_err err) {
+static void on_tenant_for_create(struct admin_call *call, rt_err err) {
     const char *own = own_cluster(call), *name = admin_param(call, "tenant");
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     json_t *tenant = admin_record(call);
     if (!tenant) return;
     bool is_allowed = !*own || rt_json_has_text(json_object_get(tenant, "allowedClusters"), own);
     json_decref(tenant);
-    if (is_allowed) return admin_list_spaces(call, name, spaces_counted);
+    if (is_allowed) return admin_list_spaces(call, name, namespaces_counted);
     admin_refuse(call, 403,
                  "Cluster [%s] is not in the list of allowed clusters list for tenant [%s]", own,
                  name);
 }
 
 static void policies_checked(struct admin_call *call) {
-    if (admin_path(call, "/admin/policies/%s", admin_param(call, "tenant")))
-        admin_read(call, tenant_for_new);
+    if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
+        admin_read(call, on_tenant_for_create);
 }
 
-static void space_create(struct admin_call *call) {
+static void namespace_create(struct admin_call *call) {
     size_t size = strlen(admin_param(call, "tenant")) + 1 + strlen(admin_param(call, "namespace"));
     if (!admin_name_is_valid(rt_http_param(call->http, "namespace")) || size > BROKER_NAME_MAX)
         return admin_refuse(call, 412, "Namespace name is not valid");
     if (call->body && !json_is_object(call->body))
         return admin_refuse(call, 400,
                             "The body must be a JSON object with the policies of the namespace");
-    json_t *space = space_new(call);
+    json_t *space = namespace_new(call);
     if (admin_path_is_old(call)) json_array_clear(json_object_get(space, "replication_clusters"));
-    if (!space_fill(call, space)) {
+    if (!namespace_fill(call, space)) {
         json_decref(space);
         return;
     }
@@ -194,23 +194,23 @@ static void space_create(struct admin_call *call) {
     if (queue_settings_are_valid(call)) admin_policies_check(call, policies_checked);
 }
 
-static void put_space(struct admin_call *call) {
-    if (admin_body(call)) space_create(call);
+static void put_namespace(struct admin_call *call) {
+    if (admin_body_parse(call)) namespace_create(call);
 }
 
 // In the old API the body has only the bundles, and policies have a path of their own. This accepts
 // both.
-static void put_old_space(struct admin_call *call) {
-    if (!admin_body(call)) return;
+static void put_legacy_namespace(struct admin_call *call) {
+    if (!admin_body_parse(call)) return;
     if (call->body && !json_object_get(call->body, "bundles"))
         call->body = json_pack("{s:o}", "bundles", call->body);
-    space_create(call);
+    namespace_create(call);
 }
 
 // REPLICATION
 
-static void replication_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+static void on_replication_read(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     json_t *clusters = json_object_get(record, "replication_clusters");
@@ -223,7 +223,7 @@ static void get_replication(struct admin_call *call) {
     if (*own_cluster(call))
         return admin_refuse(call, 412,
                             "Cannot get the replication clusters for a non-global namespace");
-    if (admin_space_path(call)) admin_read(call, replication_read);
+    if (admin_namespace_path_set(call)) admin_read(call, on_replication_read);
 }
 
 static bool lists_differ(const json_t *a, const json_t *b) {
@@ -233,7 +233,7 @@ static bool lists_differ(const json_t *a, const json_t *b) {
 static bool replication_change(struct admin_call *call, json_t *record) {
     const json_t *listed = json_object_get(record, "replication_clusters");
     const uint64_t now_ms = broker_stats_now_ms(call->site->topics);
-    if (!admin_space_allows_clusters(call, record, call->body)) return false;
+    if (!admin_namespace_allows_clusters(call, record, call->body)) return false;
     if (json_array_size(listed) < 2 && json_array_size(call->body) > 1)
         broker_sharing_begin(record, now_ms);
     else if (lists_differ(listed, call->body))
@@ -243,11 +243,14 @@ static bool replication_change(struct admin_call *call, json_t *record) {
 }
 
 static void replication_write(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, replication_change, admin_finish_space);
+    if (admin_namespace_path_set(call))
+        admin_update(call, replication_change, admin_finish_namespace);
 }
 
 static void post_replication(struct admin_call *call) {
-    if (!admin_body(call) || (call->body && !admin_body_shape(call, &broker_value_texts))) return;
+    if (!admin_body_parse(call) ||
+        (call->body && !admin_body_shape_check(call, &broker_value_texts)))
+        return;
     if (json_array_size(call->body) == 0)
         return admin_refuse(call, 412, "ClusterIds should not be null or empty");
     if (clusters_fit_name(call, call->body))
@@ -269,11 +272,11 @@ static bool allowed_change(struct admin_call *call, json_t *record) {
 }
 
 static void allowed_write(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, allowed_change, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, allowed_change, admin_finish_namespace);
 }
 
 static void post_allowed(struct admin_call *call) {
-    if (admin_body(call) && admin_body_shape(call, &broker_value_texts))
+    if (admin_body_parse(call) && admin_body_shape_check(call, &broker_value_texts))
         admin_policy_check(call, broker_policy_of_member("allowed_clusters"), allowed_write);
 }
 
@@ -312,8 +315,8 @@ static void persistent_listed(struct admin_call *call, const struct broker_manag
     if (names_add(call, result)) topics_list(call, false, last_listed);
 }
 
-static void topics_of_space(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+static void on_namespace_for_topics(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_namespace(call, err);
     call->body = json_array();
     topics_list(call, !has_mode(call, "NON_PERSISTENT"),
                 has_mode(call, "ALL") ? persistent_listed : last_listed);
@@ -323,46 +326,46 @@ static void get_topics(struct admin_call *call) {
     const char *mode = admin_query(call, "mode");
     if (mode && strcmp(mode, "ALL") && strcmp(mode, "PERSISTENT") && strcmp(mode, "NON_PERSISTENT"))
         return admin_refuse(call, 400, "mode must be PERSISTENT, NON_PERSISTENT or ALL");
-    if (admin_space_path(call)) admin_read(call, topics_of_space);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_for_topics);
 }
 
 // DELETING
 
-static void removed(struct admin_call *call, rt_err err) {
+static void on_removed(struct admin_call *call, rt_err err) {
     if (err == RT_EBUSY) return admin_refuse(call, 409, "Cannot delete non empty namespace");
-    admin_finish_space(call, err);
+    admin_finish_namespace(call, err);
 }
 
-static void space_for_delete(struct admin_call *call, rt_err err) {
+static void on_namespace_for_delete(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
-    if (err) return admin_finish_space(call, err);
-    if (space_may_be_removed(call, self->space))
-        space_remove(self, admin_query_is_true(call, "force", false), removed);
+    if (err) return admin_finish_namespace(call, err);
+    if (namespace_may_be_removed(call, self->space))
+        namespace_remove(self, admin_query_is_true(call, "force", false), on_removed);
 }
 
-static void delete_space(struct admin_call *call) {
+static void delete_namespace(struct admin_call *call) {
     struct namespace_call *self = namespace_call_of(call);
     if (admin_query_is_true(call, "force", false) && !call->site->config->forces_namespaces)
         return admin_refuse(call, 405, "Broker doesn't allow forced deletion of namespaces");
     self->tenant = admin_param(call, "tenant");
     self->space = admin_param(call, "namespace");
-    if (admin_space_path(call)) admin_read(call, space_for_delete);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_for_delete);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"
 #define OLD "/admin/namespaces/:tenant/:cluster"
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v2/namespaces/:tenant", ADMIN_LIST_NAMESPACES, list_spaces,
+    {"GET", "/admin/v2/namespaces/:tenant", ADMIN_LIST_NAMESPACES, list_namespaces,
      .help = "List the namespaces of a tenant"},
-    {"GET", N, ADMIN_NAMESPACE_POLICY, get_space, .help = "Get all policies of a namespace"},
-    {"PUT", N, ADMIN_CREATE_NAMESPACE, put_space, .help = "Create a namespace"},
-    {"GET", OLD, ADMIN_LIST_NAMESPACES, list_spaces_of_cluster,
+    {"GET", N, ADMIN_NAMESPACE_POLICY, get_namespace, .help = "Get all policies of a namespace"},
+    {"PUT", N, ADMIN_CREATE_NAMESPACE, put_namespace, .help = "Create a namespace"},
+    {"GET", OLD, ADMIN_LIST_NAMESPACES, list_namespaces_of_cluster,
      .help = "List the namespaces of a tenant in a cluster (names of Pulsar 1)"},
-    {"PUT", OLD "/:namespace", ADMIN_CREATE_NAMESPACE, put_old_space,
+    {"PUT", OLD "/:namespace", ADMIN_CREATE_NAMESPACE, put_legacy_namespace,
      .help = "Create a namespace in a cluster (names of Pulsar 1)"},
-    {"PUT", OLD "/:namespace/policy", ADMIN_CREATE_NAMESPACE, put_space,
+    {"PUT", OLD "/:namespace/policy", ADMIN_CREATE_NAMESPACE, put_namespace,
      .help = "Create a namespace with policies (names of Pulsar 1)"},
-    {"DELETE", N, ADMIN_DELETE_NAMESPACE, delete_space, SPACE_CALL, "Delete a namespace"},
+    {"DELETE", N, ADMIN_DELETE_NAMESPACE, delete_namespace, SPACE_CALL, "Delete a namespace"},
     {"GET", N "/topics", ADMIN_GET_TOPICS, get_topics, .help = "List the topics of a namespace"},
     {"GET", N "/replication", ADMIN_NAMESPACE_POLICY, get_replication,
      .help = "Get the replication clusters of a namespace"},

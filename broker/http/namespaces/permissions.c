@@ -24,9 +24,9 @@ static json_t *subscription_grants(json_t *record) {
 }
 
 static bool list_take(struct admin_call *call, const struct broker_value_shape *shape) {
-    if (!admin_body(call)) return false;
+    if (!admin_body_parse(call)) return false;
     if (!call->body) call->body = json_array();
-    return admin_body_shape(call, shape);
+    return admin_body_shape_check(call, shape);
 }
 
 // Takes over `added`, the new grant in the form of auth_policies. It is NULL if a name is no text.
@@ -40,7 +40,7 @@ static bool is_admitted(struct admin_call *call, json_t *added) {
 }
 
 static void answer(struct admin_call *call, rt_err err, json_t *(*part)(json_t *record)) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     json_t *value = json_incref(part(record));
@@ -55,7 +55,7 @@ static void permissions_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_permissions(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, permissions_read);
+    if (admin_namespace_path_set(call)) admin_read(call, permissions_read);
 }
 
 static bool grant(struct admin_call *call, json_t *record) {
@@ -64,10 +64,10 @@ static bool grant(struct admin_call *call, json_t *record) {
 }
 
 static void post_permission(struct admin_call *call) {
-    if (list_take(call, &broker_value_actions) && admin_space_path(call) &&
+    if (list_take(call, &broker_value_actions) && admin_namespace_path_set(call) &&
         is_admitted(call,
                     json_pack("{s{sO}}", "namespace_auth", admin_param(call, "role"), call->body)))
-        admin_update(call, grant, admin_finish_space);
+        admin_update(call, grant, admin_finish_namespace);
 }
 
 static bool revoke(struct admin_call *call, json_t *record) {
@@ -76,7 +76,7 @@ static bool revoke(struct admin_call *call, json_t *record) {
 }
 
 static void delete_permission(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, revoke, admin_finish_space);
+    if (admin_namespace_path_set(call)) admin_update(call, revoke, admin_finish_namespace);
 }
 
 // ROLES THAT MAY USE A SUBSCRIPTION
@@ -90,7 +90,7 @@ static void subscriptions_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_subscriptions(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, subscriptions_read);
+    if (admin_namespace_path_set(call)) admin_read(call, subscriptions_read);
 }
 
 static bool subscription_grant(struct admin_call *call, json_t *record) {
@@ -99,10 +99,10 @@ static bool subscription_grant(struct admin_call *call, json_t *record) {
 }
 
 static void post_subscription(struct admin_call *call) {
-    if (list_take(call, &broker_value_texts) && admin_space_path(call) &&
+    if (list_take(call, &broker_value_texts) && admin_namespace_path_set(call) &&
         is_admitted(call, json_pack("{s{sO}}", "subscription_auth_roles", subscription_of(call),
                                     call->body)))
-        admin_update(call, subscription_grant, admin_finish_space);
+        admin_update(call, subscription_grant, admin_finish_namespace);
 }
 
 static bool subscription_revoke(struct admin_call *call, json_t *record) {
@@ -117,14 +117,15 @@ static bool subscription_revoke(struct admin_call *call, json_t *record) {
 }
 
 static void delete_subscription(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, subscription_revoke, admin_finish_space);
+    if (admin_namespace_path_set(call))
+        admin_update(call, subscription_revoke, admin_finish_namespace);
 }
 
 // PERMISSIONS ON SINGLE TOPICS
 
 static const char *topic_of(struct admin_call *call) {
     struct broker_name name;
-    return admin_topic_of(call, &name) ? rt_arena_text(call->arena, name.full) : "";
+    return admin_topic_parse(call, &name) ? rt_arena_text(call->arena, name.full) : "";
 }
 
 static json_t *topics_of(json_t *record) {
@@ -133,7 +134,7 @@ static json_t *topics_of(json_t *record) {
 
 static bool topic_begin(struct admin_call *call) {
     struct broker_name name;
-    return admin_topic(call, &name) && admin_space_path(call);
+    return admin_topic_require(call, &name) && admin_namespace_path_set(call);
 }
 
 static bool has_item(const json_t *list, const json_t *wanted) {
@@ -161,7 +162,7 @@ static json_t *topic_grants(json_t *record, const char *topic) {
 }
 
 static void topic_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
     json_t *value = topic_grants(record, topic_of(call));
@@ -183,7 +184,7 @@ static void post_topic(struct admin_call *call) {
     if (list_take(call, &broker_value_actions) && topic_begin(call) &&
         is_admitted(call, json_pack("{s{s{sO}}}", "destination_auth", topic_of(call),
                                     admin_param(call, "role"), call->body)))
-        admin_update(call, topic_grant, admin_finish_space);
+        admin_update(call, topic_grant, admin_finish_namespace);
 }
 
 static bool topic_revoke(struct admin_call *call, json_t *record) {
@@ -195,7 +196,7 @@ static bool topic_revoke(struct admin_call *call, json_t *record) {
 }
 
 static void delete_topic(struct admin_call *call) {
-    if (topic_begin(call)) admin_update(call, topic_revoke, admin_finish_space);
+    if (topic_begin(call)) admin_update(call, topic_revoke, admin_finish_namespace);
 }
 
 #define T "/admin/v2/:domain/:tenant/:namespace/:topic/permissions"

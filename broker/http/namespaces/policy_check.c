@@ -34,8 +34,8 @@ const char *admin_quota_kind(struct admin_call *call) {
     return kind;
 }
 
-bool admin_space_allows_clusters(struct admin_call *call, const json_t *record,
-                                 const json_t *clusters) {
+bool admin_namespace_allows_clusters(struct admin_call *call, const json_t *record,
+                                     const json_t *clusters) {
     return broker_namespace_allows_clusters(&call->steps, admin_param(call, "tenant"),
                                             admin_param(call, "namespace"), record, clusters);
 }

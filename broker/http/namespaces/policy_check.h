@@ -19,7 +19,7 @@ void admin_policies_check(struct admin_call *call, admin_handler *next);
 // Returns the kind of backlog quota that the query names, or NULL after refusing an unknown kind.
 const char *admin_quota_kind(struct admin_call *call);
 // Whether the lists of clusters in a namespace's record allow these; else refuses the call.
-bool admin_space_allows_clusters(struct admin_call *call, const json_t *record,
-                                 const json_t *clusters);
+bool admin_namespace_allows_clusters(struct admin_call *call, const json_t *record,
+                                     const json_t *clusters);
 
 #endif

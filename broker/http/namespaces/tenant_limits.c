@@ -11,12 +11,13 @@ static const char no_tenant[] = "Tenant does not exist";
 
 static bool tenant_path(struct admin_call *call) {
     const char *tenant = admin_param(call, "tenant");
-    if (!strchr(tenant, '/')) return admin_path(call, "/admin/policies/%s", tenant);
+    if (!strchr(tenant, '/')) return admin_path_set(call, "/admin/policies/%s", tenant);
     admin_refuse(call, 404, "%s", no_tenant);
     return false;
 }
 
-static void meter_ask(struct admin_call *call, void (*done)(struct broker_tenant_query *, rt_err)) {
+static void meter_query(struct admin_call *call,
+                        void (*done)(struct broker_tenant_query *, rt_err)) {
     struct broker_tenant_query *query = &rt_container_of(call, struct limits_call, call)->query;
     *query = (struct broker_tenant_query){.tenant = admin_param(call, "tenant"), .done = done};
     broker_tenant_meter_ask(call->site->tenant_meter, query);
@@ -35,7 +36,7 @@ static void on_measured(struct broker_tenant_query *query, rt_err err) {
 }
 
 static void get_limits(struct admin_call *call) {
-    if (tenant_path(call)) meter_ask(call, on_measured);
+    if (tenant_path(call)) meter_query(call, on_measured);
 }
 
 // CHANGING. The answer waits until the limits hold on this broker.
@@ -47,7 +48,7 @@ static void on_applied(struct broker_tenant_query *query, rt_err err) {
 
 static void on_updated(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, no_tenant);
-    meter_ask(call, on_applied);
+    meter_query(call, on_applied);
 }
 
 static bool limits_change(struct admin_call *call, json_t *record) {
@@ -60,7 +61,7 @@ static bool limits_change(struct admin_call *call, json_t *record) {
 static void post_limits(struct admin_call *call) {
     if (strcmp(admin_param(call, "tenant"), "pulsar") == 0)
         return admin_refuse(call, 412, "The tenant of the brokers' own topics can have no limits");
-    if (admin_body(call) && tenant_path(call)) admin_update(call, limits_change, on_updated);
+    if (admin_body_parse(call) && tenant_path(call)) admin_update(call, limits_change, on_updated);
 }
 
 static const struct admin_route routes[] = {

@@ -7,8 +7,8 @@
 #include "broker/http/call/call.h"
 
 static bool spaces_path(struct admin_call *call, const char *cluster) {
-    return admin_path(call, "/admin/policies/%s%s%s", call->spaces_of, cluster ? "/" : "",
-                      cluster ? cluster : "");
+    return admin_path_set(call, "/admin/policies/%s%s%s", call->spaces_of, cluster ? "/" : "",
+                          cluster ? cluster : "");
 }
 
 // Makes room in call->spaces for `more` namespaces.
@@ -92,7 +92,7 @@ static void on_listed(struct admin_call *call, rt_err err) {
     call->clusters = rt_arena_zero(call->arena, call->cluster_count + 1, sizeof(char *));
     for (size_t i = 0; i < call->cluster_count; i++)
         call->clusters[i] = rt_arena_text(call->arena, call->steps.record.names[i]);
-    if (admin_path(call, "/admin/clusters")) admin_list(call, on_clusters);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters);
 }
 
 void admin_list_spaces(struct admin_call *call, const char *tenant, admin_step *next) {

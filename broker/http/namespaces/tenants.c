@@ -12,7 +12,7 @@ static const struct broker_value_member members[] = {
 static const struct broker_value_shape shape = {.kind = BROKER_VALUE_OBJECT, .members = members};
 
 static bool tenant_path(struct admin_call *call) {
-    return admin_path(call, "/admin/policies/%s", admin_param(call, "tenant"));
+    return admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant"));
 }
 
 // LISTING AND READING
@@ -23,7 +23,7 @@ static void tenants_listed(struct admin_call *call, rt_err err) {
 }
 
 static void list_tenants(struct admin_call *call) {
-    if (admin_path(call, "/admin/policies")) admin_list(call, tenants_listed);
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_listed);
 }
 
 static void tenant_read(struct admin_call *call, rt_err err) {
@@ -31,7 +31,7 @@ static void tenant_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     json_t *record = admin_record(call);
     if (!record) return;
-    json_t *value = broker_value_shape_take(&shape, record, &why);
+    json_t *value = broker_value_shape_parse(&shape, record, &why);
     json_decref(record);
     if (!value) return admin_refuse(call, 500, "The record of the tenant is invalid: %s", why.text);
     admin_reply_json(call, value);
@@ -63,9 +63,9 @@ static bool roles_are_valid(struct admin_call *call) {
 }
 
 static bool body_take(struct admin_call *call) {
-    if (!admin_body(call)) return false;
+    if (!admin_body_parse(call)) return false;
     if (!call->body) call->body = json_object();
-    if (!admin_body_shape(call, &shape)) return false;
+    if (!admin_body_shape_check(call, &shape)) return false;
     const json_t *clusters = json_object_get(call->body, "allowedClusters");
     bool is_empty = json_array_size(clusters) == 0;
     size_t i = 0;
@@ -113,14 +113,14 @@ static void tenants_counted(struct admin_call *call, rt_err err) {
 
 static void clusters_for_new(struct admin_call *call, rt_err err) {
     if (!clusters_exist(call, err)) return;
-    if (admin_path(call, "/admin/policies")) admin_list(call, tenants_counted);
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_counted);
 }
 
 static void put_tenant(struct admin_call *call) {
     if (!body_take(call)) return;
     if (!admin_name_is_valid(admin_param(call, "tenant")))
         return admin_refuse(call, 412, "Tenant name is not valid");
-    if (admin_path(call, "/admin/clusters")) admin_list(call, clusters_for_new);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_for_new);
 }
 
 static bool tenant_change(struct admin_call *call, json_t *record) {
@@ -141,7 +141,8 @@ static void clusters_for_old(struct admin_call *call, rt_err err) {
 }
 
 static void post_tenant(struct admin_call *call) {
-    if (body_take(call) && admin_path(call, "/admin/clusters")) admin_list(call, clusters_for_old);
+    if (body_take(call) && admin_path_set(call, "/admin/clusters"))
+        admin_list(call, clusters_for_old);
 }
 
 // DELETING. Deletes the namespaces if `force` is set, then records that deleted namespaces have
@@ -178,7 +179,7 @@ static void standbys_listed(struct admin_call *call, rt_err err) {
 
 static void roots_deleted(struct admin_call *call, rt_err err) {
     if (err) return tenant_swept(call, err);
-    if (admin_path(call, BROKER_STANDBY_PATH "/%s", admin_param(call, "tenant")))
+    if (admin_path_set(call, BROKER_STANDBY_PATH "/%s", admin_param(call, "tenant")))
         admin_list(call, standbys_listed);
 }
 
@@ -205,7 +206,7 @@ static void space_removed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return tenant_swept(call, err);
     if (self->removed == call->space_count) return deletes(call);
     self->space.space = call->spaces[self->removed++];
-    space_remove(&self->space, true, space_removed);
+    namespace_remove(&self->space, true, space_removed);
 }
 
 static void spaces_check(struct admin_call *call);
@@ -213,14 +214,15 @@ static void spaces_check(struct admin_call *call);
 static void space_read(struct admin_call *call, rt_err err) {
     const char *space = call->spaces[tenant_call_of(call)->checked++];
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (err || space_may_be_removed(call, space)) spaces_check(call);
+    if (err || namespace_may_be_removed(call, space)) spaces_check(call);
 }
 
 // Nothing is deleted if one of the namespaces has to stay.
 static void spaces_check(struct admin_call *call) {
     const struct tenant_call *self = tenant_call_of(call);
     if (self->checked == call->space_count) return space_removed(call, RT_OK);
-    if (admin_path(call, "/admin/policies/%s/%s", self->space.tenant, call->spaces[self->checked]))
+    if (admin_path_set(call, "/admin/policies/%s/%s", self->space.tenant,
+                       call->spaces[self->checked]))
         admin_read(call, space_read);
 }
 

@@ -11,7 +11,7 @@ struct adopt_call {
     bool has_partners;
 };
 
-static bool adopt(struct admin_call *call, json_t *record) {
+static bool custody_adopt(struct admin_call *call, json_t *record) {
     struct rt_why why;
     const struct offload_storage *storage = call->site->topics->storage->offload;
     if (offload_custody_adopt(storage, record, admin_query_is_true(call, "force", false), &why)) {
@@ -35,11 +35,12 @@ static void on_clusters(struct admin_call *call, rt_err err) {
             !rt_bytes_equal(name, rt_bytes_of(call->site->cluster)) &&
             !rt_bytes_equal(name, RT_BYTES_LITERAL("global"));
     }
-    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, adopt, admin_finish);
+    if (admin_path_set(call, OFFLOAD_CUSTODY_PATH))
+        admin_update_or_create(call, custody_adopt, admin_finish);
 }
 
 static void adoption_store(struct admin_call *call) {
-    if (admin_path(call, "/admin/clusters")) admin_list(call, on_clusters);
+    if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters);
 }
 
 // Stores the adoption if the custody has learnt the time of the original's claim.
@@ -54,7 +55,7 @@ static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
 
 // Reads the original's claim at the place of the backup. A copy may not use that place for anything
 // else.
-static void source_ask(struct admin_call *call, rt_err err) {
+static void source_query(struct admin_call *call, rt_err err) {
     struct offload_custody_ask *ask = &rt_container_of(call, struct adopt_call, call)->ask;
     const struct broker_config_backup *config = &call->site->config->backup;
     const struct broker_config_backup *files = &call->site->files->backup;
@@ -81,27 +82,28 @@ static void post_adopt(struct admin_call *call) {
     if (is_forced ||
         offload_custody_state(call->site->topics->storage->offload) != OFFLOAD_CUSTODY_COPY)
         return adoption_store(call);
-    if (admin_path(call, BACKUP_RESTORED_PATH)) admin_read(call, source_ask);
+    if (admin_path_set(call, BACKUP_RESTORED_PATH)) admin_read(call, source_query);
 }
 
-static bool finish(struct admin_call *call, json_t *record) {
+static bool custody_finish(struct admin_call *call, json_t *record) {
     if (offload_custody_finish(call->site->topics->storage->offload, record)) return true;
     admin_refuse(call, 409, "This cluster has not been adopted: run 'geminga restore adopt' first");
     return false;
 }
 
 static void post_finish(struct admin_call *call) {
-    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, finish, admin_finish);
+    if (admin_path_set(call, OFFLOAD_CUSTODY_PATH))
+        admin_update_or_create(call, custody_finish, admin_finish);
 }
 
-static void progress_read(struct admin_call *call, rt_err err) {
+static void on_progress_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "This cluster was not made by geminga restore");
     json_t *record = admin_record(call);
     if (record) admin_reply_json(call, record);
 }
 
 static void get_progress(struct admin_call *call) {
-    if (admin_path(call, BACKUP_RESTORED_PATH)) admin_read(call, progress_read);
+    if (admin_path_set(call, BACKUP_RESTORED_PATH)) admin_read(call, on_progress_read);
 }
 
 static const struct admin_route routes[] = {

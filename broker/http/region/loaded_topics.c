@@ -86,7 +86,7 @@ static bool is_at_risk(const struct probe *probe, const struct managed_entry *en
     return is_due;
 }
 
-static void age_note(struct probe *probe, uint64_t time_ms) {
+static void max_age_update(struct probe *probe, uint64_t time_ms) {
     uint64_t now_ms = broker_stats_now_ms(probe->topic->topics);
     if (now_ms > time_ms && now_ms - time_ms > probe->loss.age_ms)
         probe->loss.age_ms = now_ms - time_ms;
@@ -106,7 +106,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
         !is_at_risk(probe, entry, &facts))
         return;
-    if (!probe->loss.messages) age_note(probe, facts.publish_ms);
+    if (!probe->loss.messages) max_age_update(probe, facts.publish_ms);
     probe->messages += facts.messages;
     probe->loss.messages += facts.messages;
 }
@@ -156,13 +156,13 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     probe_free(probe);
 }
 
-static void tiered_pass(struct probe *probe) {
+static void tiered_skip(struct probe *probe) {
     const struct managed_ledger *log = probe->topic->log;
     const uint64_t first = probe->scan.next;
     uint64_t next = managed_ledger_next_local(log, first);
     if (next == first) return;
     uint64_t time_ms = managed_ledger_time_estimate(log, first);
-    if (time_ms && !probe->loss.messages) age_note(probe, time_ms);
+    if (time_ms && !probe->loss.messages) max_age_update(probe, time_ms);
     if (next > probe->range.last) next = probe->range.last + 1;
     probe->tiered += next - first;
     probe->scan.next = next;
@@ -175,7 +175,7 @@ static unsigned before_read(struct managed_scan *scan) {
     if (scan->next > probe->range.last || probe->entries >= SAMPLE_ENTRIES ||
         (probe->entries && !has_bytes))
         return 0;
-    tiered_pass(probe);
+    tiered_skip(probe);
     return has_bytes ? (unsigned)(SAMPLE_ENTRIES - probe->entries) : 1;
 }
 
@@ -251,8 +251,8 @@ static bool namespace_replicates(struct region_visit *self, struct rt_bytes spac
 
 // A message is safe once one other cluster has it. Returns the cursor of the cluster that has the
 // most; NULL: the topic has no replicator.
-static const struct broker_subscription *replicators_look(struct region_visit *self,
-                                                          const struct broker_topic *topic) {
+static const struct broker_subscription *replicators_check(struct region_visit *self,
+                                                           const struct broker_topic *topic) {
     const struct broker_subscription *best = NULL;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         struct broker_replication_view view;
@@ -266,10 +266,10 @@ static const struct broker_subscription *replicators_look(struct region_visit *s
     return best;
 }
 
-static void subscriptions_look(struct region_visit *self, const struct broker_topic *topic) {
+static void subscriptions_check(struct region_visit *self, const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         struct rt_buf subject = {0};
-        if (!at->cursor || replication_position_travels(at) ||
+        if (!at->cursor || replication_position_is_replicated(at) ||
             !region_counts_subscription(rt_bytes_of(at->name)))
             continue;
         rt_buf_print(&subject, "%s on %s", at->name, topic->full);
@@ -287,10 +287,10 @@ static bool needs_replication(const struct broker_topic *topic) {
                                                   : !managed_ledger_is_shadow(topic->log);
 }
 
-static void topic_look(struct region_visit *self, const struct broker_topic *topic) {
+static void topic_check(struct region_visit *self, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !region_counts_topic(&topic->name)) return;
     const struct rt_bytes space = broker_name_namespace(&topic->name);
-    const struct broker_subscription *cursor = replicators_look(self, topic);
+    const struct broker_subscription *cursor = replicators_check(self, topic);
     if (!cursor && !namespace_replicates(self, space)) return;
     region_tally_loaded(self->tally, space, topic->name.full);
     if (!cursor && needs_replication(topic))
@@ -299,7 +299,7 @@ static void topic_look(struct region_visit *self, const struct broker_topic *top
                                                            .subject = topic->name.full,
                                                            .count = 1});
     if (!cursor) return;
-    subscriptions_look(self, topic);
+    subscriptions_check(self, topic);
     backlog_count(self, cursor);
 }
 
@@ -313,7 +313,7 @@ static void on_returned(struct rt_task *task) {
     self->done(self);
 }
 
-static void travel(struct region_visit *self, unsigned shard) {
+static void shard_visit(struct region_visit *self, unsigned shard) {
     bool is_over = shard == self->site->shard_count;
     self->shard = shard;
     rt_task_init(&self->task, is_over ? on_returned : on_arrived, "region.visit");
@@ -332,7 +332,7 @@ static void walk_continue(struct rt_task *task) {
          i++) {
         const struct broker_topic *topic = self->walk.next;
         self->walk.next = topic->hh.next;
-        topic_look(self, topic);
+        topic_check(self, topic);
     }
     if (self->walk.next && self->probe_count < PROBES_MAX) return walk_resume(self);
     if (self->probe_count) return;
@@ -343,7 +343,7 @@ static void walk_continue(struct rt_task *task) {
     rt_timer_cancel(&self->timeout);
     broker_walk_end(topics, &self->walk);
     broker_topics_drop(topics);
-    travel(self, self->shard + 1);
+    shard_visit(self, self->shard + 1);
 }
 
 static void timeout_fire(struct rt_timer *timer) {
@@ -375,7 +375,7 @@ static void comparison_poll(struct rt_timer *timer) {
     struct region_visit *self = rt_container_of(timer, struct region_visit, timeout);
     if (self->polls++ < COMPARISON_POLLS && broker_definitions_are_comparing(self->site->service))
         return rt_timer_after(timer, COMPARISON_POLL_MS * RT_NS_PER_MS);
-    travel(self, 0);
+    shard_visit(self, 0);
 }
 
 void region_visit_start(struct region_visit *visit) {

@@ -90,7 +90,7 @@ static void on_closed(struct ledger_op *op, rt_err err) {
 static void copy_cancel(struct admin_call *call) {
     struct copy_call *self = copy_of(call);
     if (!self->err) self->err = RT_ECANCELED;
-    if (self->is_reading) object_store_give_up(self->place.store);
+    if (self->is_reading) object_store_cancel_all(self->place.store);
     if (rt_timer_is_armed(&self->pause)) rt_timer_after(&self->pause, 0);
 }
 
@@ -173,7 +173,7 @@ static void on_piece(struct object_get *get, rt_err err) {
 
 // Checks the bookies' disk usage, because a bookie that the restore has filled would refuse the
 // messages of all topics. Returns RT_EAGAIN while a reply is pending.
-static rt_err space_check(struct copy_call *self) {
+static rt_err disk_space_check(struct copy_call *self) {
     const int64_t limit = self->call.site->config->backup.restore_disk_percent;
     struct ledger_disk disk;
     if (!self->has_asked_space) ledger_ask_space(self->open.ledger);
@@ -192,7 +192,7 @@ static void piece_next(struct rt_timer *timer) {
     if (self->err) return copy_end(self, self->err);
     if (self->reader.entry == self->entries)
         return ledger_close(self->open.ledger, &self->close, on_closed);
-    const rt_err err = space_check(self);
+    const rt_err err = disk_space_check(self);
     if (err == RT_EAGAIN) return rt_timer_after(timer, SPACE_POLL_MS * RT_NS_PER_MS);
     if (err) return copy_end(self, err);
     if (!backup_note_find(self->note, self->reader.entry, &self->piece) ||
@@ -254,7 +254,7 @@ static void copy_create(struct copy_call *self, const char *kind) {
 }
 
 // `ids` has for each ledger of the topic its former id and its new one.
-static void ids_take(struct copy_call *self, const json_t *ids) {
+static void ids_parse(struct copy_call *self, const json_t *ids) {
     const size_t count = json_array_size(ids) / 2;
     struct backup_renumbered *all = rt_arena_zero(self->call.arena, count + 1, sizeof(*all));
     for (size_t i = 0; i < count; i++) {
@@ -279,7 +279,7 @@ static void post_ledger(struct admin_call *call) {
     self->former = admin_restored_number(call, "ledger");
     self->entries = admin_restored_number(call, "entries");
     self->is_compacted = strcmp(kind, "compacted") == 0;
-    ids_take(self, json_object_get(call->body, "ids"));
+    ids_parse(self, json_object_get(call->body, "ids"));
     if (!backup_instance_is_valid(self->instance) || (self->is_compacted && !self->ids.count))
         return admin_refuse(call, 400, "`instance` or `ids` is invalid");
     if (backup_restored_place(&source, login, call->arena, &self->place, &self->why) ||

@@ -55,7 +55,7 @@ static struct meta_records *records_of(const struct admin_call *call) {
 // THE REQUESTS
 
 bool admin_restored_begin(struct admin_call *call, struct broker_name *name) {
-    if (!admin_topic(call, name) || !admin_body(call)) return false;
+    if (!admin_topic_require(call, name) || !admin_body_parse(call)) return false;
     if (name->is_persistent && !broker_topic_is_internal(name) &&
         broker_half_role_of(name, NULL) == BROKER_HALF_NONE)
         return true;
@@ -113,7 +113,7 @@ static bool has_read_claim(struct admin_call *call) {
 
 // CLAIMING
 
-static void answer(struct claim_call *self, const char *state, const char *mark) {
+static void claim_reply(struct claim_call *self, const char *state, const char *mark) {
     const size_t size_max = meta_records_size_max(records_of(&self->call), rt_bytes_of(self->path));
     admin_reply_json(&self->call,
                      json_pack("{s:s, s:o, s:b, s:i, s:I, s:I, s:I}", "state", state, "mark",
@@ -130,8 +130,8 @@ static void origins_await(struct broker_origins_wait *wait) {
     struct admin_call *call = &self->call;
     const struct broker_auth *auth = broker_topics_auth(call->site->topics);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
-    if (!auth || broker_unknown_origin_note(auth, &self->name, false))
-        return answer(self, "claimed", self->mark);
+    if (!auth || broker_unknown_origin_record(auth, &self->name, false))
+        return claim_reply(self, "claimed", self->mark);
     if (rt_loop_now(call->site->topics->loop) >= self->origins_end_ns)
         return admin_refuse(call, 503, "The origins of the topic were not stored; see the log");
     broker_origins_await(auth, wait, origins_await);
@@ -166,7 +166,7 @@ static void on_claimed_again(struct meta_record_op *op, rt_err err) {
 
 static void on_claimed(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
-    if (err == RT_EEXIST) return answer(self, "exists", "");
+    if (err == RT_EEXIST) return claim_reply(self, "exists", "");
     self->change.made_zxid = steps->record.made_zxid;
     on_cleared(&self->call, err);
 }
@@ -176,7 +176,7 @@ static bool is_dry_run(const struct claim_call *self) {
 }
 
 static void claim_store(struct claim_call *self, bool exists) {
-    if (is_dry_run(self)) return answer(self, "free", "");
+    if (is_dry_run(self)) return claim_reply(self, "free", "");
     const struct proto_ml_property mark = {RT_BYTES_LITERAL(BROKER_CLAIM_MARK),
                                            rt_bytes_of(self->mark)};
     const struct broker_log_record claim = {.info = {.properties = &mark, .property_count = 1}};
@@ -184,7 +184,7 @@ static void claim_store(struct claim_call *self, bool exists) {
     broker_record_encode(&claim, &(struct broker_record_codec){0}, &record);
     if (exists)
         claim_change(self, META_RECORD_WRITE, rt_buf_bytes(&record), on_claimed_again);
-    else if (admin_path(&self->call, "%s", self->path))
+    else if (admin_path_set(&self->call, "%s", self->path))
         broker_steps_create_topic(&self->call.steps, rt_buf_bytes(&record), on_claimed);
     rt_buf_fini(&record);
 }
@@ -194,23 +194,24 @@ static uint32_t logs_wanted(const struct claim_call *self) {
     return count < 1 ? 1 : count > BROKER_PARTITIONS_MAX ? BROKER_PARTITIONS_MAX : (uint32_t)count;
 }
 
-static void on_tenant_room(void *owner, rt_err err, const char *why) {
+static void on_tenant_capacity(void *owner, rt_err err, const char *why) {
     struct claim_call *self = owner;
     if (err) return admin_refuse(&self->call, err == RT_EACCESS ? 412 : 503, "%s", why);
     claim_store(self, false);
 }
 
-static void tenant_room_claim(struct claim_call *self) {
+static void tenant_capacity_claim(struct claim_call *self) {
     struct rt_loop *loop = self->call.site->topics->loop;
     if (is_dry_run(self) || !broker_tenant_limits_topics(loop, &self->name))
         return claim_store(self, false);
     broker_tenant_claim_topics(loop, self->name.tenant, logs_wanted(self),
-                               self->call.steps.is_stopping, self, on_tenant_room);
+                               self->call.steps.is_stopping, self, on_tenant_capacity);
 }
 
-static void on_neighbours(struct admin_call *call, rt_err err) {
+static void on_topics_listed(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
-    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max)) tenant_room_claim(self);
+    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max))
+        tenant_capacity_claim(self);
 }
 
 // The first claim of a topic needs quota for all its partitions.
@@ -220,33 +221,33 @@ static void on_log(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && !has_read_claim(call)) {
         const char *mark = property_read(call, BROKER_RESTORED_MARK);
-        return answer(self, strcmp(mark, self->mark) == 0 ? "present" : "exists", mark);
+        return claim_reply(self, strcmp(mark, self->mark) == 0 ? "present" : "exists", mark);
     }
     if (!err || self->has_whole || self->name.partition > 0) return claim_store(self, !err);
-    if (!self->topics_max) return tenant_room_claim(self);
-    admin_topics_list(call, &self->name, on_neighbours);
+    if (!self->topics_max) return tenant_capacity_claim(self);
+    admin_topics_list(call, &self->name, on_topics_listed);
 }
 
 static void log_read(struct claim_call *self, broker_step_fn *next) {
-    if (admin_path(&self->call, "%s", self->path))
+    if (admin_path_set(&self->call, "%s", self->path))
         broker_steps_read_current(&self->call.steps, next);
 }
 
-static void on_plain(struct admin_call *call, rt_err err) {
-    if (!err) return answer(claim_of(call), "exists", "");
+static void on_unpartitioned(struct admin_call *call, rt_err err) {
+    if (!err) return claim_reply(claim_of(call), "exists", "");
     if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     log_read(claim_of(call), on_log);
 }
 
 // A name belongs either to a partitioned topic, or to one without partitions.
-static void on_whole(struct admin_call *call, rt_err err) {
+static void on_partitions_read(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
     const size_t suffix = self->name.local.size - broker_name_base_local(&self->name).size;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err && !suffix) return log_read(self, on_log);
     if (err) {
-        if (admin_path(call, "%.*s", (int)(strlen(self->path) - suffix), self->path))
-            admin_read(call, on_plain);
+        if (admin_path_set(call, "%.*s", (int)(strlen(self->path) - suffix), self->path))
+            admin_read(call, on_unpartitioned);
         return;
     }
     const bool is_deleted = broker_partitions_read(call->steps.record.data).is_deleted;
@@ -257,12 +258,12 @@ static void on_whole(struct admin_call *call, rt_err err) {
         rt_arena_print(call->arena, "%s", rt_json_text_of(properties, BROKER_RESTORED_MARK));
     json_decref(record);
     self->has_whole = suffix && !is_deleted && strcmp(mark, self->mark) == 0;
-    if (!self->has_whole) return answer(self, "exists", mark);
+    if (!self->has_whole) return claim_reply(self, "exists", mark);
     log_read(self, on_log);
 }
 
 static void on_namespace(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+    if (err) return admin_finish_namespace(call, err);
     json_t *policies = admin_record(call);
     if (!policies) return;
     const size_t clusters = json_array_size(json_object_get(policies, "replication_clusters"));
@@ -272,8 +273,8 @@ static void on_namespace(struct admin_call *call, rt_err err) {
         return admin_refuse(call, 412,
                             "The namespace is replicated, and other clusters may still have these "
                             "messages. Restore into another namespace, with --as");
-    if (admin_path(call, "%s", backup_partitioned_path(&claim_of(call)->name, call->arena)))
-        admin_read(call, on_whole);
+    if (admin_path_set(call, "%s", backup_partitioned_path(&claim_of(call)->name, call->arena)))
+        admin_read(call, on_partitions_read);
 }
 
 static void post_claim(struct admin_call *call) {
@@ -284,7 +285,7 @@ static void post_claim(struct admin_call *call) {
     if (!*self->mark) return admin_refuse(call, 400, "`mark` is missing");
     if (self->name.partition >= (int32_t)broker_partitions_max(call->site->config->partitions_max))
         return admin_refuse(call, 412, "The topic has more partitions than are permitted");
-    if (admin_space_path(call)) admin_read(call, on_namespace);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace);
 }
 
 // THE RECORDS OF A CLAIM
@@ -363,7 +364,7 @@ static void child_create(struct claim_call *self, const char *kind) {
         rt_buf_print(&parent, "%s", self->path);
     const char *folder = rt_arena_text(call->arena, rt_buf_bytes(&parent));
     rt_buf_fini(&parent);
-    if (admin_path(call, "%s/%s", folder, child))
+    if (admin_path_set(call, "%s/%s", folder, child))
         broker_steps_create(&call->steps, self->data, on_stored);
 }
 
@@ -384,11 +385,11 @@ static void on_claim_read(struct broker_steps *steps, rt_err err) {
     } else if (strcmp(kind, "policies") == 0) {
         policies_store(self);
     } else if (strcmp(kind, "schema") == 0) {
-        if (admin_path(call, "%s", backup_schema_path(&self->name, call->arena)))
+        if (admin_path_set(call, "%s", backup_schema_path(&self->name, call->arena)))
             broker_steps_create(steps, self->data, on_schema_created);
     } else if (strcmp(kind, "partitions") != 0) {
         admin_refuse(call, 400, "`kind` is unknown");
-    } else if (admin_path(call, "%s", backup_partitioned_path(&self->name, call->arena))) {
+    } else if (admin_path_set(call, "%s", backup_partitioned_path(&self->name, call->arena))) {
         broker_steps_create_topic(steps, self->data, on_stored);
     }
 }

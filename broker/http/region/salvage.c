@@ -63,7 +63,7 @@ bool admin_salvage_ledger(struct admin_call *call, const struct offload_settings
     if (!offload_key_parse(key, &offload->uid_msb, &offload->uid_lsb, &ledger->ledger))
         return false;
     offload->driver =
-        offload_place_make(call->site->topics->storage->offload, settings, "", call->arena);
+        offload_place_build(call->site->topics->storage->offload, settings, "", call->arena);
     offload_place_borrow(&offload->driver, instance, ledger->ledger, call->arena);
     offload->has_uid_msb = offload->has_uid_lsb = offload->has_driver = true;
     offload->complete = offload->has_complete = true;
@@ -144,7 +144,8 @@ static void ledger_end(struct ledger_call *self, rt_err err) {
                  rt_err_text(err));
 }
 
-static void stamp_note(struct ledger_call *self, const struct ledger_entry *entry, int64_t last) {
+static void stamp_offset_record(struct ledger_call *self, const struct ledger_entry *entry,
+                                int64_t last) {
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
@@ -157,7 +158,7 @@ static void stamp_note(struct ledger_call *self, const struct ledger_entry *entr
 }
 
 // Takes the offsets from the finer index, so that a damaged entry does not cost its whole ledger.
-static bool outline_note(struct ledger_call *self, int64_t entry, int64_t last) {
+static bool outline_offset_record(struct ledger_call *self, int64_t entry, int64_t last) {
     struct managed_outline outline;
     if (!self->kind->outline || !self->kind->outline(self->open.source, entry, &outline) ||
         outline.offsets < 0)
@@ -174,8 +175,8 @@ static void on_entry(struct ledger_read *read, rt_err err) {
     struct ledger_call *self = rt_container_of(read, struct ledger_call, read);
     int64_t last = offload_source_metadata(self->open.source)->last_entry;
     bool is_last = read->first == last;
-    if (!err) stamp_note(self, &read->entries[0], last);
-    if (err == RT_ECORRUPT && outline_note(self, read->first, last)) err = RT_OK;
+    if (!err) stamp_offset_record(self, &read->entries[0], last);
+    if (err == RT_ECORRUPT && outline_offset_record(self, read->first, last)) err = RT_OK;
     ledger_read_fini(read);
     if (err || is_last) return ledger_end(self, err);
     *read = (struct ledger_read){.first = last, .count_max = 1};

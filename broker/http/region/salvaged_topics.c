@@ -55,7 +55,7 @@ static struct topic_call *topic_call_of(struct admin_call *call) {
     return rt_container_of(call, struct topic_call, call);
 }
 
-static void answer(struct admin_call *call, const char *state) {
+static void state_reply(struct admin_call *call, const char *state) {
     admin_reply_json(call, json_pack("{s:s}", "state", state));
 }
 
@@ -76,7 +76,7 @@ static void record_create(struct admin_call *call, const struct proto_pb_message
 static void on_filled(struct meta_record_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, fill);
     if (err && err != RT_EAGAIN) return admin_refuse_err(&self->call, err, NULL);
-    answer(&self->call, err ? "exists" : "restored");
+    state_reply(&self->call, err ? "exists" : "restored");
 }
 
 static struct proto_ml_property property_of(const char *key, const char *value) {
@@ -97,7 +97,7 @@ static const char *frontier_text(struct topic_call *self) {
     return kept;
 }
 
-static void part_answer(struct topic_call *self) {
+static void partial_reply(struct topic_call *self) {
     struct broker_log_record record = self->built.record;
     struct rt_buf stored = {0}, text = {0};
     size_t earlier = self->directory.count, count = earlier + record.directory.count;
@@ -118,11 +118,11 @@ static void part_answer(struct topic_call *self) {
 static void page_create(struct broker_steps *steps, rt_err err) {
     struct topic_call *self = rt_container_of(steps, struct topic_call, call.steps);
     if (err) return admin_refuse_err(&self->call, err, NULL);
-    if (self->created == self->built.count) return part_answer(self);
+    if (self->created == self->built.count) return partial_reply(self);
     const struct broker_built_page *page = &self->built.pages[self->created++];
     struct rt_buf path = {0};
     broker_page_path(broker_record_name(rt_bytes_of(self->log_path)), page->kind, page->id, &path);
-    bool is_valid = admin_path(&self->call, "%.*s", (int)path.size, (const char *)path.data);
+    bool is_valid = admin_path_set(&self->call, "%.*s", (int)path.size, (const char *)path.data);
     rt_buf_fini(&path);
     if (is_valid) broker_steps_create(steps, page->stored, page_create);
 }
@@ -178,9 +178,9 @@ static void on_log_created(struct broker_steps *steps, rt_err err) {
                                            .mark_delete = {-1, -1},
                                            .has_mark_delete_ledger = true,
                                            .has_mark_delete_entry = true};
-    if (err == RT_EEXIST) return answer(&self->call, "exists");
+    if (err == RT_EEXIST) return state_reply(&self->call, "exists");
     if (err || self->is_log) return log_fill(steps, err);
-    if (admin_path(&self->call, "%s/" SUBSCRIPTION, self->log_path))
+    if (admin_path_set(&self->call, "%s/" SUBSCRIPTION, self->log_path))
         record_create(&self->call, &proto_ml_cursor_message, &cursor, log_fill);
 }
 
@@ -188,20 +188,20 @@ static void log_create(struct topic_call *self) {
     const struct proto_ml_property mark = property_of(MANAGED_UNFINISHED_MARK, self->instance);
     const struct proto_ml_info info = {.properties = &mark, .property_count = 1};
     if (self->is_begun) return on_log_created(&self->call.steps, RT_OK);
-    if (admin_path(&self->call, "%s", self->log_path))
+    if (admin_path_set(&self->call, "%s", self->log_path))
         record_create(&self->call, &proto_ml_info_message, &info, on_log_created);
 }
 
-static void ledger_number(struct topic_call *self);
+static void ledger_ids_assign(struct topic_call *self);
 
 static void on_id(struct ledger_store_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, id);
     if (err) return admin_refuse_err(&self->call, err, NULL);
     self->ledgers[self->numbered++].ledger = op->ledger;
-    ledger_number(self);
+    ledger_ids_assign(self);
 }
 
-static void ledger_number(struct topic_call *self) {
+static void ledger_ids_assign(struct topic_call *self) {
     if (self->numbered == self->count) return log_create(self);
     if (admin_is_closing(self->call.admin))
         return admin_refuse_err(&self->call, RT_ECANCELED, NULL);
@@ -214,14 +214,14 @@ static void topic_cancel(struct admin_call *call) {
     broker_kept_guard_cancel(&topic_call_of(call)->guard);
 }
 
-static bool borrow(struct admin_call *call, json_t *record) {
-    offload_custody_note_borrowing(record, topic_call_of(call)->instance);
+static bool borrowing_record(struct admin_call *call, json_t *record) {
+    offload_custody_record_borrowing(record, topic_call_of(call)->instance);
     return true;
 }
 
 static void on_borrowed(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, NULL);
-    ledger_number(topic_call_of(call));
+    ledger_ids_assign(topic_call_of(call));
 }
 
 // Waits until the topic is stored as having unknown origins, before it gets entries: the objects do
@@ -231,9 +231,9 @@ static void origins_await(struct broker_origins_wait *wait) {
     struct admin_call *call = &self->call;
     const struct broker_auth *auth = broker_topics_auth(call->site->topics);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
-    if (!auth || broker_unknown_origin_note(auth, &self->name, false)) {
-        if (admin_path(call, OFFLOAD_CUSTODY_PATH))
-            admin_update_or_create(call, borrow, on_borrowed);
+    if (!auth || broker_unknown_origin_record(auth, &self->name, false)) {
+        if (admin_path_set(call, OFFLOAD_CUSTODY_PATH))
+            admin_update_or_create(call, borrowing_record, on_borrowed);
     } else if (rt_loop_now(call->site->topics->loop) < self->origins_end_ns) {
         broker_origins_await(auth, wait, origins_await);
     } else {
@@ -260,38 +260,38 @@ static void on_log(struct admin_call *call, rt_err err) {
     if (err && self->numbered)
         return admin_refuse(call, 409, "The topic was deleted after its first part; begin again");
     if (!err && !self->is_begun)
-        return answer(call, log_is_marked(self, MARK) ? "present" : "exists");
-    if (self->is_dry_run) return answer(call, "restored");
+        return state_reply(call, log_is_marked(self, MARK) ? "present" : "exists");
+    if (self->is_dry_run) return state_reply(call, "restored");
     self->origins_end_ns =
         rt_loop_now(call->site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
     origins_await(&self->origins_wait);
 }
 
 static void log_read(struct admin_call *call) {
-    if (admin_path(call, "%s", topic_call_of(call)->log_path)) admin_read(call, on_log);
+    if (admin_path_set(call, "%s", topic_call_of(call)->log_path)) admin_read(call, on_log);
 }
 
 // THE PARTITIONED TOPIC. A name belongs either to a partitioned topic, or to one without
 // partitions.
 
-static bool whole_path(struct admin_call *call) {
+static bool partitioned_path_set(struct admin_call *call) {
     struct rt_buf path = {0};
     broker_partitions_path(&topic_call_of(call)->name, &path);
-    bool is_valid = admin_path(call, "%.*s", (int)path.size, (const char *)path.data);
+    bool is_valid = admin_path_set(call, "%.*s", (int)path.size, (const char *)path.data);
     rt_buf_fini(&path);
     return is_valid;
 }
 
-static void on_whole_created(struct broker_steps *steps, rt_err err) {
+static void on_partitioned_created(struct broker_steps *steps, rt_err err) {
     struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
-    if (err == RT_EEXIST) return answer(call, "exists");
+    if (err == RT_EEXIST) return state_reply(call, "exists");
     if (err) return admin_refuse_err(call, err, NULL);
     log_read(call);
 }
 
-static void on_plain(struct admin_call *call, rt_err err) {
+static void on_unpartitioned(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
-    if (!err) return answer(call, "exists");
+    if (!err) return state_reply(call, "exists");
     if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (self->is_dry_run) return log_read(call);
     json_t *properties = json_pack("{s:s}", MARK, self->instance);
@@ -303,20 +303,20 @@ static void on_plain(struct admin_call *call, rt_err err) {
     }
     struct rt_buf text = {0};
     rt_json_print(record, &text);
-    if (whole_path(call))
-        broker_steps_create_topic(&call->steps, rt_buf_bytes(&text), on_whole_created);
+    if (partitioned_path_set(call))
+        broker_steps_create_topic(&call->steps, rt_buf_bytes(&text), on_partitioned_created);
     rt_buf_fini(&text);
     json_decref(record);
 }
 
-static void on_whole(struct admin_call *call, rt_err err) {
+static void on_partitions_read(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!self->partitions) return err ? log_read(call) : answer(call, "exists");
+    if (!self->partitions) return err ? log_read(call) : state_reply(call, "exists");
     if (err) {
         size_t suffix = self->name.local.size - broker_name_base_local(&self->name).size;
-        if (admin_path(call, "%.*s", (int)(strlen(self->log_path) - suffix), self->log_path))
-            admin_read(call, on_plain);
+        if (admin_path_set(call, "%.*s", (int)(strlen(self->log_path) - suffix), self->log_path))
+            admin_read(call, on_unpartitioned);
         return;
     }
     const struct broker_partitions whole = broker_partitions_read(call->steps.record.data);
@@ -326,7 +326,7 @@ static void on_whole(struct admin_call *call, rt_err err) {
         strcmp(rt_json_text_of(json_object_get(record, "properties"), MARK), self->instance) == 0;
     json_decref(record);
     if (!is_own || whole.is_deleted || (uint32_t)self->name.partition >= whole.count)
-        return answer(call, "exists");
+        return state_reply(call, "exists");
     log_read(call);
 }
 
@@ -340,19 +340,19 @@ static void on_guard(struct broker_kept_guard *guard, bool spares) {
         return admin_refuse(call, 409,
                             "A deleted topic of this name may still have these objects. Bring it "
                             "back with `geminga restore topics --deleted`, or purge it");
-    if (whole_path(call)) admin_read(call, on_whole);
+    if (partitioned_path_set(call)) admin_read(call, on_partitions_read);
 }
 
 static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
     struct topic_call *self = rt_container_of(guard, struct topic_call, guard);
     if (spares || admin_is_closing(self->call.admin))
         return admin_refuse(&self->call, 503, "The deleted topics cannot be read now");
-    broker_kept_guard_ask(guard, self->log_path, true, on_guard);
+    broker_kept_guard_check(guard, self->log_path, true, on_guard);
 }
 
 static void on_namespace(struct admin_call *call, rt_err err) {
-    err = admin_space_err(call, err);
-    if (err) return admin_finish_space(call, err);
+    err = admin_namespace_err(call, err);
+    if (err) return admin_finish_namespace(call, err);
     call->cancel = topic_cancel;
     broker_kept_guard_begin(&topic_call_of(call)->guard,
                             call->site->topics->storage->context.records, on_guard_begun);
@@ -367,7 +367,7 @@ static int64_t number_or(const json_t *object, const char *key, int64_t fallback
 
 // Decodes the ledgers of the earlier requests, and allocates space for `more`. Returns false if
 // they are invalid.
-static bool earlier_take(struct topic_call *self, const char *text, size_t more) {
+static bool earlier_ledgers_parse(struct topic_call *self, const char *text, size_t more) {
     struct rt_arena *arena = self->call.arena;
     struct rt_buf stored = {0};
     struct broker_log_record record = {0};
@@ -385,8 +385,8 @@ static bool earlier_take(struct topic_call *self, const char *text, size_t more)
 }
 
 // Reads the ledgers in `list`. Returns false if one is invalid.
-static bool ledgers_take(struct topic_call *self, const struct offload_settings *settings,
-                         const json_t *list) {
+static bool ledgers_parse(struct topic_call *self, const struct offload_settings *settings,
+                          const json_t *list) {
     self->end_offset = number_or(self->call.body, "endOffset", -1);
     for (size_t i = self->numbered; i < self->count; i++) {
         const json_t *item = json_array_get(list, i - self->numbered);
@@ -421,7 +421,7 @@ static const char *objection_of(struct topic_call *self) {
 static void put_topic(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     struct rt_buf path = {0};
-    if (!admin_topic(call, &self->name) || !admin_body(call)) return;
+    if (!admin_topic_require(call, &self->name) || !admin_body_parse(call)) return;
     const struct offload_settings *settings = admin_salvage_settings(call);
     if (!settings) return;
     self->instance =
@@ -433,15 +433,16 @@ static void put_topic(struct admin_call *call) {
     if (objection) return admin_refuse(call, 412, "%s", objection);
     const json_t *ledgers = json_object_get(call->body, "ledgers");
     self->is_partial = json_is_true(json_object_get(call->body, "isPartial"));
-    if (!earlier_take(self, rt_json_text_of(call->body, "earlier"), json_array_size(ledgers)))
+    if (!earlier_ledgers_parse(self, rt_json_text_of(call->body, "earlier"),
+                               json_array_size(ledgers)))
         return admin_refuse(call, 400, "`earlier` is not the answer to the part before");
-    if (!ledgers_take(self, settings, ledgers))
+    if (!ledgers_parse(self, settings, ledgers))
         return admin_refuse(call, 400, "Each of `ledgers` needs its key, entries and size");
     broker_name_managed(&self->name, &path);
     self->log_path =
         rt_arena_print(call->arena, "/managed-ledgers/%.*s", (int)path.size, (char *)path.data);
     rt_buf_fini(&path);
-    if (admin_space_path(call)) admin_read(call, on_namespace);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace);
 }
 
 static const struct admin_route routes[] = {

@@ -21,13 +21,13 @@ struct admin_region {
     uint64_t begun_ns, due_ns, status_ns;
 };
 
-static struct admin_region *region_need(struct broker_admin *admin) {
+static struct admin_region *region_ensure(struct broker_admin *admin) {
     if (!admin->region) admin->region = RT_NEW(struct admin_region);
     return admin->region;
 }
 
-static void status_keep(struct broker_admin *admin, json_t *status) {
-    struct admin_region *self = region_need(admin);
+static void status_cache(struct broker_admin *admin, json_t *status) {
+    struct admin_region *self = region_ensure(admin);
     json_decref(self->status);
     self->status = json_incref(status);
     self->status_ns = rt_loop_now(admin->loop);
@@ -44,7 +44,7 @@ void admin_region_close(struct broker_admin *admin) {
 
 // METRICS
 
-static void on_surveyed(struct region_survey_request *request, json_t *status, rt_err err) {
+static void on_status_refreshed(struct region_survey_request *request, json_t *status, rt_err err) {
     struct broker_admin *admin = request->admin;
     struct admin_region *self = admin->region;
     uint64_t period_ns = (rt_loop_now(admin->loop) - self->begun_ns) * PERIOD_FACTOR;
@@ -52,20 +52,20 @@ static void on_surveyed(struct region_survey_request *request, json_t *status, r
     // Retries a failure after the minimum period, or the metrics would keep their old values for
     // the whole period.
     self->due_ns = self->begun_ns + (err ? PERIOD_MIN_S * RT_NS_PER_S : period_ns);
-    if (!err && !admin->is_closing) status_keep(admin, status);
+    if (!err && !admin->is_closing) status_cache(admin, status);
     json_decref(status);
     if (!admin->is_closing) return;
     admin_region_close(admin);
     admin_call_ended(admin);
 }
 
-static void survey_renew(struct broker_admin *admin) {
-    struct admin_region *self = region_need(admin);
+static void status_refresh(struct broker_admin *admin) {
+    struct admin_region *self = region_ensure(admin);
     uint64_t now_ns = rt_loop_now(admin->loop);
     if (self->request.survey || now_ns < self->due_ns) return;
     self->begun_ns = now_ns;
     self->request = (struct region_survey_request){
-        .admin = admin, .site = admin->site, .needs_peer = true, .done = on_surveyed};
+        .admin = admin, .site = admin->site, .needs_peer = true, .done = on_status_refreshed};
     region_survey_start(&self->request);
 }
 
@@ -130,7 +130,7 @@ void admin_region_metrics_print(struct admin_call *call, struct rt_buf *out) {
     struct broker_admin *admin = call->admin;
     struct broker_owners *owners = admin->site->owners;
     if (admin->is_closing || !owners || !broker_peers_lead(broker_owners_peers(owners))) return;
-    survey_renew(admin);
+    status_refresh(admin);
     const struct admin_region *self = admin->region;
     if (json_array_size(json_object_get(self->status, "namespaces")))
         status_print(self->status, (rt_loop_now(admin->loop) - self->status_ns) / RT_NS_PER_S, out);
@@ -146,7 +146,7 @@ struct status_call {
 static void on_status(struct region_survey_request *request, json_t *status, rt_err err) {
     struct admin_call *call = &rt_container_of(request, struct status_call, request)->call;
     if (err) return admin_refuse_err(call, err, NULL);
-    if (!call->admin->is_closing) status_keep(call->admin, status);
+    if (!call->admin->is_closing) status_cache(call->admin, status);
     admin_reply_json(call, status);
 }
 

@@ -76,7 +76,8 @@ static struct region_loss loss_of(const struct region_stored *self,
 }
 
 static bool is_replicated(struct rt_bytes name, const struct proto_ml_cursor *cursor) {
-    return replication_stored_group_travels(name, cursor->properties, cursor->property_count) ||
+    return replication_stored_group_is_replicated(name, cursor->properties,
+                                                  cursor->property_count) ||
            number_of(cursor, REPLICATION_SUBSCRIPTION_MARK, 0) == 1;
 }
 
@@ -84,7 +85,7 @@ static bool is_replicator(struct rt_bytes name) {
     return rt_bytes_starts_with(name, RT_BYTES_LITERAL(REPLICATION_CURSOR_PREFIX));
 }
 
-static void replicator_take(struct region_stored *self, const struct proto_ml_cursor *cursor) {
+static void replicator_record(struct region_stored *self, const struct proto_ml_cursor *cursor) {
     const struct region_loss loss = loss_of(self, cursor);
     const struct proto_ml_position left_out = {
         number_of(cursor, REPLICATION_LEFT_OUT ".ledger", -1),
@@ -106,7 +107,7 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     if (err == RT_ENOTFOUND) return cursor_next(self);
     if (err || cursor_decode(self, &cursor)) return stored_fail(self);
     if (is_replicator(self->cursor)) {
-        replicator_take(self, &cursor);
+        replicator_record(self, &cursor);
     } else if (!is_replicated(self->cursor, &cursor)) {
         gap_add(
             self, BROKER_GAP_SUBSCRIPTION,

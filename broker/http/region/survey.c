@@ -52,7 +52,7 @@ struct region_survey {
     struct worker workers[WORKERS];
 };
 
-static void survey_end(struct region_survey *self, rt_err err) {
+static void query_end(struct region_survey *self, rt_err err) {
     struct region_survey_request *request = self->request;
     json_t *status = err ? NULL : json_incref(self->status);
     if (err == RT_ECANCELED && !self->is_canceled) err = RT_ETIMEDOUT;
@@ -89,35 +89,35 @@ static struct region_survey *survey_of(struct meta_record_op *op) {
     return rt_container_of(op, struct region_survey, op);
 }
 
-static void step(struct region_survey *self, bool lists, const char *path,
-                 meta_record_done_fn *done) {
+static void record_request(struct region_survey *self, bool lists, const char *path,
+                           meta_record_done_fn *done) {
     rt_timer_after(&self->timer, self->is_canceled ? 0 : STEP_MS * RT_NS_PER_MS);
     (lists ? meta_record_list : meta_record_read)(self->context->records, &self->op,
                                                   rt_bytes_of(path), &self->scratch, NULL, done);
 }
 
 // Ends the query and returns true if the step has failed.
-static bool step_has_failed(struct region_survey *self, rt_err err) {
+static bool end_if_failed(struct region_survey *self, rt_err err) {
     if (self->is_canceled) err = RT_ECANCELED;
     if (err == RT_ENOTFOUND) self->op.name_count = self->op.data.size = 0;
     if (!err || err == RT_ENOTFOUND) return false;
-    survey_end(self, err);
+    query_end(self, err);
     return true;
 }
 
 // THE TOPICS of a namespace
 
-static void space_next(struct region_survey *self);
+static void namespace_next(struct region_survey *self);
 
-static void workers_drop(struct region_survey *self) {
+static void worker_done(struct region_survey *self) {
     if (--self->pending) return;
     rt_free(self->loaded.keys);
     region_tally_describe(self->tally, self->space, self->description);
-    space_next(self);
+    namespace_next(self);
 }
 
-static bool name_make(const struct region_survey *self, struct rt_bytes encoded,
-                      struct rt_buf *full, struct broker_name *name) {
+static bool stored_name_parse(const struct region_survey *self, struct rt_bytes encoded,
+                              struct rt_buf *full, struct broker_name *name) {
     rt_buf_clear(full);
     rt_buf_print(full, "persistent://%s/", self->space);
     return !broker_name_decode(encoded, full) && !broker_name_parse(rt_buf_bytes(full), name) &&
@@ -132,7 +132,8 @@ static void worker_next(struct region_stored *stored) {
     while (self->topic_count) {
         *stored = (struct region_stored){
             .context = self->context, .tally = self->tally, .done = worker_next};
-        if (!name_make(self, self->topics[--self->topic_count], &worker->full, &stored->name) ||
+        if (!stored_name_parse(self, self->topics[--self->topic_count], &worker->full,
+                               &stored->name) ||
             region_loaded_has(&self->loaded, stored->name.full))
             continue;
         worker->is_busy = !is_late;
@@ -141,7 +142,7 @@ static void worker_next(struct region_stored *stored) {
                           (struct region_loss){.is_unknown = true});
     }
     rt_buf_fini(&worker->full);
-    workers_drop(self);
+    worker_done(self);
 }
 
 static void on_topics(struct meta_record_op *op, rt_err err) {
@@ -149,9 +150,9 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
     struct rt_buf full = {0};
     struct broker_name name;
     uint64_t count = 0;
-    if (step_has_failed(self, err)) return;
+    if (end_if_failed(self, err)) return;
     for (size_t i = 0; i < op->name_count; i++)
-        count += name_make(self, op->names[i], &full, &name);
+        count += stored_name_parse(self, op->names[i], &full, &name);
     rt_buf_fini(&full);
     field_int(self->description, "topics", count);
     bool is_replicated = json_array_size(json_object_get(self->description, "clusters")) > 0;
@@ -164,19 +165,20 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
         *worker = (struct worker){.survey = self};
         worker_next(&worker->stored);
     }
-    workers_drop(self);
+    worker_done(self);
 }
 
 static void topics_list(struct region_survey *self) {
-    step(self, true, rt_arena_print(&self->scratch, "/managed-ledgers/%s/persistent", self->space),
-         on_topics);
+    record_request(self, true,
+                   rt_arena_print(&self->scratch, "/managed-ledgers/%s/persistent", self->space),
+                   on_topics);
 }
 
 // NAMESPACES
 
 static void on_children(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
-    if (step_has_failed(self, err)) return;
+    if (end_if_failed(self, err)) return;
     for (size_t i = 0; i < op->name_count; i++) {
         const char *name =
             rt_arena_print(&self->scratch, "%s%s%.*s", self->space, *self->space ? "/" : "",
@@ -184,17 +186,18 @@ static void on_children(struct meta_record_op *op, rt_err err) {
         if (strcmp(name, "pulsar") != 0)
             json_array_append_new(self->left, rt_json_text(rt_bytes_of(name)));
     }
-    space_next(self);
+    namespace_next(self);
 }
 
 static void children_list(struct region_survey *self) {
-    step(self, true, rt_arena_print(&self->scratch, POLICIES "%s", self->space), on_children);
+    record_request(self, true, rt_arena_print(&self->scratch, POLICIES "%s", self->space),
+                   on_children);
 }
 
 // An empty record is the cluster level in the name of a v1 namespace, so its children are listed.
 static void on_policies(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
-    if (step_has_failed(self, err)) return;
+    if (end_if_failed(self, err)) return;
     if (!op->data.size) return children_list(self);
     json_t *others = region_other_clusters(op->data, self->request->site->cluster);
     self->description = json_pack("{s:s, s:o}", "name", self->space, "clusters", others);
@@ -202,15 +205,16 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     topics_list(self);
 }
 
-static void space_next(struct region_survey *self) {
+static void namespace_next(struct region_survey *self) {
     size_t count = json_array_size(self->left);
-    if (!count) return survey_end(self, self->is_canceled ? RT_ECANCELED : RT_OK);
+    if (!count) return query_end(self, self->is_canceled ? RT_ECANCELED : RT_OK);
     rt_arena_clear(&self->scratch);
     self->space = rt_arena_optional_text(&self->scratch,
                                          json_string_value(json_array_get(self->left, count - 1)));
     json_array_remove(self->left, count - 1);
     if (!strchr(self->space, '/')) return children_list(self);
-    step(self, false, rt_arena_print(&self->scratch, POLICIES "%s", self->space), on_policies);
+    record_request(self, false, rt_arena_print(&self->scratch, POLICIES "%s", self->space),
+                   on_policies);
 }
 
 // THE CLUSTER
@@ -218,7 +222,7 @@ static void space_next(struct region_survey *self) {
 static void on_backup(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     json_t *record = NULL;
-    if (step_has_failed(self, err)) return;
+    if (end_if_failed(self, err)) return;
     if (rt_json_parse(op->data, &record, NULL)) record = NULL;
     int64_t last_ms = json_integer_value(json_object_get(record, "lastMs"));
     int64_t now_ms = (int64_t)broker_stats_now_ms(self->request->site->topics);
@@ -230,21 +234,21 @@ static void on_backup(struct meta_record_op *op, rt_err err) {
     json_object_set_new(self->status, "gaps", region_tally_gaps(self->tally, ""));
     self->until_ns = rt_loop_now(self->context->loop) + TOPICS_MS * RT_NS_PER_MS;
     self->space = "";
-    step(self, true, "/admin/policies", on_children);
+    record_request(self, true, "/admin/policies", on_children);
 }
 
-static void brokers_drop(struct region_survey *self) {
+static void broker_done(struct region_survey *self) {
     if (--self->pending) return;
     region_tally_merge(self->tally, self->visit.tally);
     json_decref(self->visit.tally);
-    step(self, false, BACKUP_STATUS_PATH, on_backup);
+    record_request(self, false, BACKUP_STATUS_PATH, on_backup);
 }
 
 static void on_visited(struct region_visit *visit) {
-    brokers_drop(rt_container_of(visit, struct region_survey, visit));
+    broker_done(rt_container_of(visit, struct region_survey, visit));
 }
 
-static void silence_note(struct region_survey *self, const char *id) {
+static void silent_broker_add(struct region_survey *self, const char *id) {
     json_array_append_new(json_object_get(self->status, "silentBrokers"),
                           rt_json_text(rt_bytes_of(id)));
 }
@@ -258,16 +262,16 @@ static void on_answer(struct broker_peer_request *request) {
         json_is_object(share))
         region_tally_merge(self->tally, share);
     else
-        silence_note(self, question->id);
+        silent_broker_add(self, question->id);
     json_decref(share);
-    brokers_drop(self);
+    broker_done(self);
 }
 
-static void broker_ask(struct region_survey *self, const struct broker_peer *peer) {
+static void broker_query(struct region_survey *self, const struct broker_peer *peer) {
     const struct broker_peer_client *client = admin_peers(self->request->admin);
     struct broker_urls urls;
     if (!peer->record || !broker_urls_read(peer->record, "", &self->arena, &urls))
-        return silence_note(self, peer->id);
+        return silent_broker_add(self, peer->id);
     struct question *question = &self->questions[self->question_count++];
     *question = (struct question){.survey = self,
                                   .id = rt_arena_optional_text(&self->arena, peer->id),
@@ -282,14 +286,14 @@ static void broker_ask(struct region_survey *self, const struct broker_peer *pee
     broker_peer_request_send(&question->request, client, self->context->loop, &self->arena);
 }
 
-static void brokers_ask(struct region_survey *self) {
+static void brokers_query(struct region_survey *self) {
     const struct broker_admin_site *site = self->request->site;
     const struct broker_peer *peers =
         site->owners ? broker_owners_peers(site->owners)->items : NULL;
     self->questions = rt_arena_zero(&self->arena, HASH_COUNT(peers) + 1, sizeof(*self->questions));
     self->pending = 1;
     for (const struct broker_peer *peer = peers; peer; peer = peer->hh.next) {
-        if (!broker_peer_is_self(peer) && !peer->is_former) broker_ask(self, peer);
+        if (!broker_peer_is_self(peer) && !peer->is_former) broker_query(self, peer);
     }
     rt_timer_after(&self->timer, BROKERS_MS * RT_NS_PER_MS);
     self->visit = (struct region_visit){.site = site, .tally = json_object(), .done = on_visited};
@@ -299,12 +303,12 @@ static void brokers_ask(struct region_survey *self) {
 static void on_clusters(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     bool has_peer = false;
-    if (step_has_failed(self, err)) return;
+    if (end_if_failed(self, err)) return;
     for (size_t i = 0; i < op->name_count; i++)
         has_peer |= !rt_bytes_equal(op->names[i], rt_bytes_of(self->request->site->cluster)) &&
                     !rt_bytes_equal(op->names[i], RT_BYTES_LITERAL("global"));
-    if (self->request->needs_peer && !has_peer) return survey_end(self, RT_OK);
-    brokers_ask(self);
+    if (self->request->needs_peer && !has_peer) return query_end(self, RT_OK);
+    brokers_query(self);
 }
 
 void region_survey_start(struct region_survey_request *request) {
@@ -319,5 +323,5 @@ void region_survey_start(struct region_survey_request *request) {
                              rt_json_text(rt_bytes_of(request->site->cluster)), "copy",
                              *copy ? copy : NULL, "silentBrokers", "namespaces");
     rt_timer_init(&self->timer, self->context->loop, timer_fire, "region.survey");
-    step(self, true, "/admin/clusters", on_clusters);
+    record_request(self, true, "/admin/clusters", on_clusters);
 }

@@ -26,20 +26,20 @@ static void number_add(json_t *object, const char *key, uint64_t value) {
     if (value) field_int(object, key, number_of(object, key) + value);
 }
 
-static json_t *member_need(json_t *object, struct rt_bytes key, json_t *(*make)(void)) {
+static json_t *member_ensure(json_t *object, struct rt_bytes key, json_t *(*make)(void)) {
     const char *text = key.size ? (const char *)key.data : "";
     json_t *member = json_object_getn(object, text, key.size);
     if (!member) json_object_setn_new_nocheck(object, text, key.size, member = make());
     return member;
 }
 
-static json_t *space_need(json_t *tally, struct rt_bytes space) {
-    return member_need(tally, space, json_object);
+static json_t *namespace_ensure(json_t *tally, struct rt_bytes space) {
+    return member_ensure(tally, space, json_object);
 }
 
 // Takes the reference to `text`.
 static void example_add(json_t *object, const char *key, json_t *text) {
-    json_t *list = member_need(object, rt_bytes_of(key), json_array);
+    json_t *list = member_ensure(object, rt_bytes_of(key), json_array);
     if (json_string_length(text) && json_array_size(list) < EXAMPLES_MAX &&
         !rt_json_has_text(list, json_string_value(text)))
         json_array_append(list, text);
@@ -53,7 +53,7 @@ static void age_raise(json_t *own, uint64_t age_ms) {
 }
 
 void region_tally_loss(json_t *tally, struct rt_bytes space, struct region_loss loss) {
-    json_t *own = space_need(tally, space);
+    json_t *own = namespace_ensure(tally, space);
     number_add(own, "replicated", 1);
     number_add(own, "messages", loss.messages);
     number_add(own, "estimates", loss.is_estimate);
@@ -63,8 +63,8 @@ void region_tally_loss(json_t *tally, struct rt_bytes space, struct region_loss 
 
 void region_tally_gap(json_t *tally, const struct broker_gap *gap) {
     if (!gap->count && !gap->is_unknown) return;
-    json_t *own =
-        member_need(space_need(tally, gap->space), rt_bytes_of(kinds[gap->kind].name), json_object);
+    json_t *own = member_ensure(namespace_ensure(tally, gap->space),
+                                rt_bytes_of(kinds[gap->kind].name), json_object);
     number_add(own, "count", gap->count);
     number_add(own, "unknown", gap->is_unknown);
     example_add(own, "examples", rt_json_text(gap->subject));
@@ -74,7 +74,7 @@ void region_tally_trouble(json_t *tally, struct rt_bytes space, const char *topi
                           const char *why) {
     struct rt_buf text = {0};
     rt_buf_print(&text, "%s: %s", topic, why);
-    example_add(space_need(tally, space), "heldUp", rt_json_text(rt_buf_bytes(&text)));
+    example_add(namespace_ensure(tally, space), "heldUp", rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
 }
 
@@ -83,7 +83,8 @@ static int64_t key_of(struct rt_bytes topic) {
 }
 
 void region_tally_loaded(json_t *tally, struct rt_bytes space, struct rt_bytes topic) {
-    json_t *list = member_need(space_need(tally, space), RT_BYTES_LITERAL("loaded"), json_array);
+    json_t *list =
+        member_ensure(namespace_ensure(tally, space), RT_BYTES_LITERAL("loaded"), json_array);
     json_array_append_new(list, json_integer(key_of(topic)));
 }
 
@@ -93,18 +94,18 @@ static void examples_merge(json_t *own, const json_t *other, const char *key) {
         example_add(own, key, json_incref(json_array_get(list, i)));
 }
 
-static void space_merge(json_t *own, const json_t *other) {
+static void namespace_merge(json_t *own, const json_t *other) {
     static const char *const sums[] = {"replicated", "messages", "estimates", "unknown"};
     for (size_t i = 0; i < sizeof(sums) / sizeof(sums[0]); i++)
         number_add(own, sums[i], number_of(other, sums[i]));
     age_raise(own, number_of(other, "ageMs"));
     examples_merge(own, other, "heldUp");
-    json_array_extend(member_need(own, RT_BYTES_LITERAL("loaded"), json_array),
+    json_array_extend(member_ensure(own, RT_BYTES_LITERAL("loaded"), json_array),
                       json_object_get(other, "loaded"));
     for (size_t i = 0; i < BROKER_GAP_KIND_COUNT; i++) {
         const json_t *gap = json_object_get(other, kinds[i].name);
         if (!gap) continue;
-        json_t *sum = member_need(own, rt_bytes_of(kinds[i].name), json_object);
+        json_t *sum = member_ensure(own, rt_bytes_of(kinds[i].name), json_object);
         number_add(sum, "count", number_of(gap, "count"));
         number_add(sum, "unknown", number_of(gap, "unknown"));
         examples_merge(sum, gap, "examples");
@@ -115,7 +116,7 @@ void region_tally_merge(json_t *tally, const json_t *other) {
     const char *space;
     json_t *value;
     json_object_foreach((json_t *)other, space, value)
-        space_merge(space_need(tally, rt_bytes_of(space)), value);
+        namespace_merge(namespace_ensure(tally, rt_bytes_of(space)), value);
 }
 
 // READING

@@ -58,7 +58,7 @@ static void search_fail(struct search_call *self, const char *failure) {
     topic_refuse(&self->topic, 503, "The messages cannot be read now: %s", failure);
 }
 
-static void on_step(struct search_step *step, const char *failure) {
+static void on_search_done(struct search_step *step, const char *failure) {
     struct search_call *self = rt_container_of(step, struct search_call, step);
     if (failure) return search_fail(self, failure);
     json_t *answer = json_pack("{s:O, s:o, s:o, s:o}", "messages", step->found, "from",
@@ -129,7 +129,7 @@ static struct proto_ml_position position_before_range(const struct search_query 
     return position_before((struct search_bound){.position = query->from.position});
 }
 
-static struct search_bound bound_behind(const struct search_call *self, uint64_t ordinal) {
+static struct search_bound bound_after(const struct search_call *self, uint64_t ordinal) {
     return search_bound_behind(broker_position_of(spans_of(self), ordinal));
 }
 
@@ -157,11 +157,11 @@ static void on_time(struct broker_search *search) {
         return search_fail(self, "the topic is being closed");
     if (self->seeks_since) {
         self->seeks_since = false;
-        self->step.query.from = bound_behind(self, search->ordinal - 1);
+        self->step.query.from = bound_after(self, search->ordinal - 1);
     } else {
         self->seeks_until = false;
         if (!search->err && !search->damaged)
-            range_end_by(self, bound_behind(self, search->ordinal - 1));
+            range_end_by(self, bound_after(self, search->ordinal - 1));
     }
     log_range_find(self);
 }
@@ -193,7 +193,7 @@ static void offset_find(struct search_call *self) {
         .question = {BROKER_OFFSET_TO_POSITION, (int64_t)self->step.query.offset_min,
                      .reads_uncommitted = true},
         .done = on_offset};
-    broker_offsets_ask(self->topic.topic, &self->by_offset);
+    broker_offsets_query(self->topic.topic, &self->by_offset);
 }
 
 static void compacted_range_find(struct search_call *self);
@@ -240,7 +240,7 @@ static void compacted_search(struct search_call *self) {
         self->probe_high = self->is_from_latest ? 0 : (uint64_t)compacted->count;
         range_end_by(self, search_bound_behind(compacted->last));
     }
-    if (spans_of(self)->count || !compacted) range_end_by(self, bound_behind(self, 0));
+    if (spans_of(self)->count || !compacted) range_end_by(self, bound_after(self, 0));
     compacted_range_find(self);
 }
 
@@ -255,11 +255,11 @@ static void each_search(struct topic_call *call) {
         return topic_refuse(call, 400, "The filter is not valid: %s", why.text);
     self->step.walk.topic = call->topic;
     self->step.plain_max = (size_t)call->call.site->config->expanded_max;
-    self->step.done = on_step;
+    self->step.done = on_search_done;
     self->has_compacted = compacted_of(self) || broker_compaction_lacks_ledger(call->topic);
     if (self->reads_compacted) return compacted_search(self);
     self->was_trimmed = search_bound_compare(query->from, (struct search_bound){0}) > 0 &&
-                        search_bound_compare(query->from, bound_behind(self, 0)) < 0;
+                        search_bound_compare(query->from, bound_after(self, 0)) < 0;
     if (self->seeks_offset) return offset_find(self);
     log_range_find(self);
 }

@@ -10,8 +10,8 @@
 enum { MESSAGE_WORK = 128, TURN_WORK = 256 << 10, STEP_WORK = 16 << 20 };
 enum { STEP_MS = 500, FOUND_BYTES_MAX = 512 << 10, BATCH_COUNT_MAX = 1 << 16 };
 
-static void unjudged_note(struct search_step *self, struct proto_ml_position position,
-                          uint64_t count, const char *why) {
+static void unchecked_record(struct search_step *self, struct proto_ml_position position,
+                             uint64_t count, const char *why) {
     if (!self->unjudged) {
         self->unjudged_at = position;
         self->unjudged_why = why;
@@ -31,7 +31,7 @@ static void range_narrow(struct search_step *self, struct search_bound from,
 
 // ENTRIES
 
-static void entry_pass(struct search_step *self, const struct managed_entry *entry) {
+static void entry_finish(struct search_step *self, const struct managed_entry *entry) {
     range_narrow(self, (struct search_bound){.position = entry->position},
                  search_bound_behind(entry->position));
     self->searched_entries++;
@@ -54,13 +54,13 @@ static void entry_open(struct search_step *self, const struct managed_entry *ent
     struct rt_bytes bytes = rt_slice_bytes(entry->payload);
     self->work += MESSAGE_WORK;
     if (broker_entry_facts(bytes, &self->facts))
-        return unjudged_note(self, entry->position, 1, "it is damaged");
+        return unchecked_record(self, entry->position, 1, "it is damaged");
     uint64_t below = offsets_below(self);
     if (self->facts.is_marker || (below && below >= self->facts.messages)) return;
     self->reached_ms = self->facts.publish_ms;
     if (self->reached_ms < query->since_ms || self->reached_ms >= query->until_ms) return;
     if (broker_entry_messages_read(&self->messages, bytes))
-        return unjudged_note(self, entry->position, 1, "it is damaged");
+        return unchecked_record(self, entry->position, 1, "it is damaged");
     if (messages->is_chunk && !messages->is_last_chunk) return;
     self->work += messages->compression ? messages->plain_size : messages->parts.payload.size;
     // Charges a whole turn for an unreadable batch, because the attempt may have decompressed much
@@ -130,14 +130,14 @@ static const char *payload_read(struct search_step *self, uint32_t index,
     return "it is damaged, or too large when it is expanded";
 }
 
-static void payload_judge(struct search_step *self, const struct managed_entry *entry,
+static void payload_match(struct search_step *self, const struct managed_entry *entry,
                           struct search_bound id) {
     const struct search_query *query = &self->query;
     struct search_found found = {.id = id, .facts = &self->facts, .messages = &self->messages};
     bool hides_metadata = self->messages.form == BROKER_ENTRY_OPAQUE;
     found.fault = payload_read(self, id.index, &found.payload);
     if (found.fault && (query->text.size || (hides_metadata && (query->key.size || query->filter))))
-        return unjudged_note(self, id.position, 1, found.fault);
+        return unchecked_record(self, id.position, 1, found.fault);
     if (!search_payload_matches(query, found.payload)) return;
     found.transaction = transaction_outcome(self, entry);
     self->work += self->messages.parts.metadata.size;
@@ -146,7 +146,7 @@ static void payload_judge(struct search_step *self, const struct managed_entry *
 }
 
 // Judges the next message of the open entry. A chunked one comes here again when it is whole.
-static void message_judge(struct search_step *self, const struct managed_entry *entry) {
+static void message_match(struct search_step *self, const struct managed_entry *entry) {
     const struct broker_entry_messages *messages = &self->messages;
     struct search_bound id = {entry->position,
                               self->query.is_backward ? self->high - 1 : self->low};
@@ -158,9 +158,9 @@ static void message_judge(struct search_step *self, const struct managed_entry *
     if (verdict == SEARCH_MATCHES && messages->is_chunk && messages->form == BROKER_ENTRY_SINGLE &&
         !messages->is_encrypted && !self->chunks.is_done)
         return join_begin(self);
-    if (verdict == SEARCH_MATCHES) payload_judge(self, entry, id);
+    if (verdict == SEARCH_MATCHES) payload_match(self, entry, id);
     if (verdict == SEARCH_TOO_COSTLY)
-        unjudged_note(self, id.position, 1, "the filter takes too long for it");
+        unchecked_record(self, id.position, 1, "the filter takes too long for it");
     self->searched_messages += !message->is_removed;
     range_narrow(self, id, (struct search_bound){id.position, id.index + 1});
     if (self->query.is_backward)
@@ -171,8 +171,8 @@ static void message_judge(struct search_step *self, const struct managed_entry *
 
 static void entry_continue(struct search_step *self, const struct managed_entry *entry) {
     if (self->low >= self->high) entry_open(self, entry);
-    if (self->low < self->high) message_judge(self, entry);
-    if (self->low >= self->high) entry_pass(self, entry);
+    if (self->low < self->high) message_match(self, entry);
+    if (self->low >= self->high) entry_finish(self, entry);
 }
 
 // TURNS OF THE LOOP
@@ -183,7 +183,7 @@ static void step_end(struct search_step *self, const char *failure) {
 
 // Returns whether the step ends. STEP_WORK does not end it inside an entry, which the next step
 // would have to decompress again; the deadline does, as with a costly filter.
-static bool is_over(const struct search_step *self) {
+static bool is_step_over(const struct search_step *self) {
     if (!search_walk_left(&self->walk)) return true;
     if (json_array_size(self->found) >= self->query.limit || self->found_bytes >= FOUND_BYTES_MAX)
         return true;
@@ -216,12 +216,12 @@ static void buffers_charge(struct search_step *self) {
     self->charged_bytes = bytes;
 }
 
-static void turn_run(struct rt_task *task) {
+static void search_continue(struct rt_task *task) {
     struct search_step *self = rt_container_of(task, struct search_step, turn);
     struct broker_topic *topic = self->walk.topic;
     if (topic->state != BROKER_TOPIC_READY) return step_end(self, "the topic is being closed");
     for (uint64_t work_end = self->work + TURN_WORK; self->work < work_end;) {
-        if (is_over(self)) return step_end(self, NULL);
+        if (is_step_over(self)) return step_end(self, NULL);
         struct search_walk *walk = self->is_joining ? &self->chunk_walk : &self->walk;
         const struct managed_entry *entry = search_walk_peek(walk);
         bool may_grow = !entry || self->low >= self->high;
@@ -236,14 +236,14 @@ static void turn_run(struct rt_task *task) {
     rt_defer(topic->loop, &self->turn);
 }
 
-static void read_account(struct search_step *self, struct search_walk *walk, const char *failure) {
+static void read_complete(struct search_step *self, struct search_walk *walk, const char *failure) {
     if (failure) return step_end(self, failure);
     self->work += walk->read_bytes;
     rt_defer(walk->topic->loop, &self->turn);
 }
 
 static void on_chunks_read(struct search_walk *walk, const char *failure) {
-    read_account(rt_container_of(walk, struct search_step, chunk_walk), walk, failure);
+    read_complete(rt_container_of(walk, struct search_step, chunk_walk), walk, failure);
 }
 
 static void on_entries_read(struct search_walk *walk, const char *failure) {
@@ -252,10 +252,10 @@ static void on_entries_read(struct search_walk *walk, const char *failure) {
         const struct broker_ledger_list *spans = managed_ledger_spans(walk->topic->log);
         struct search_bound first = {.position = broker_position_of(spans, walk->lost_first)};
         uint64_t last = walk->lost_first + walk->lost_count - 1;
-        unjudged_note(self, first.position, walk->lost_count, "it is lost or damaged");
+        unchecked_record(self, first.position, walk->lost_count, "it is lost or damaged");
         range_narrow(self, first, search_bound_behind(broker_position_of(spans, last)));
     }
-    read_account(self, walk, failure);
+    read_complete(self, walk, failure);
 }
 
 void search_step_start(struct search_step *step) {
@@ -266,7 +266,7 @@ void search_step_start(struct search_step *step) {
     step->messages.plain_max = step->plain_max;
     step->messages.count_max = BATCH_COUNT_MAX;
     step->deadline_ns = rt_loop_now(loop) + STEP_MS * RT_NS_PER_MS;
-    rt_task_init(&step->turn, turn_run, "admin.search");
+    rt_task_init(&step->turn, search_continue, "admin.search");
     rt_defer(loop, &step->turn);
 }
 

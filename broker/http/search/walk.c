@@ -17,7 +17,7 @@ const struct managed_entry *search_walk_peek(const struct search_walk *walk) {
     return &walk->read.entries[at];
 }
 
-static void entries_pass(struct search_walk *walk, uint64_t count) {
+static void entries_advance(struct search_walk *walk, uint64_t count) {
     assert(count <= search_walk_left(walk));
     if (walk->is_backward)
         walk->high -= count;
@@ -28,7 +28,7 @@ static void entries_pass(struct search_walk *walk, uint64_t count) {
 void search_walk_pop(struct search_walk *walk) {
     assert(walk->unseen);
     walk->unseen--;
-    entries_pass(walk, 1);
+    entries_advance(walk, 1);
 }
 
 // Takes the entries that were read. Storage reads only forwards and may stop early. Such a read
@@ -45,7 +45,7 @@ static void entries_accept(struct search_walk *walk) {
 }
 
 // Skips the entries from the start of the read up to `last`, which are trimmed, lost or damaged.
-static void absent_pass(struct search_walk *walk, uint64_t last) {
+static void absent_skip(struct search_walk *walk, uint64_t last) {
     uint64_t first = walk->read.first, end = last < walk->high ? last + 1 : walk->high;
     uint64_t trimmed = broker_ledger_list_first(managed_ledger_spans(walk->topic->log));
     if (first <= trimmed) {
@@ -53,11 +53,11 @@ static void absent_pass(struct search_walk *walk, uint64_t last) {
     } else if (walk->is_backward && end < walk->high) {
         walk->window = (unsigned)(walk->high - end);
     } else if (managed_ledger_thinned_upto(walk->topic->log, first)) {
-        entries_pass(walk, end - first);
+        entries_advance(walk, end - first);
     } else {
         walk->lost_first = first;
         walk->lost_count = end - first;
-        entries_pass(walk, walk->lost_count);
+        entries_advance(walk, walk->lost_count);
     }
 }
 
@@ -69,11 +69,11 @@ static void on_read(struct managed_read *read, rt_err err) {
     else if (!err)
         entries_accept(walk);
     else if (err == RT_ENOTFOUND && !walk->compacted && read->gone >= read->first)
-        absent_pass(walk, read->gone);
+        absent_skip(walk, read->gone);
     else if (err == RT_ECORRUPT && walk->window > 1)
         walk->window = 1;
     else if (err == RT_ECORRUPT && !walk->compacted)
-        absent_pass(walk, read->first);
+        absent_skip(walk, read->first);
     else
         failure = read->withheld ? managed_absence_text(read->withheld) : rt_err_text(err);
     walk->done(walk, failure);

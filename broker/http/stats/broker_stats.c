@@ -260,7 +260,7 @@ static void bundles_known(struct admin_call *call, rt_err err) {
 
 static void bundles_next(struct listing *self) {
     if (self->known == self->count) return listing_reply(self);
-    admin_bundles_of(&self->call, self->rows[self->known].space, bundles_known);
+    admin_bundles_read_of(&self->call, self->rows[self->known].space, bundles_known);
 }
 
 static void rows_add(struct admin_call *call) {

@@ -33,19 +33,19 @@ json_t *rate_history_json(const struct trend_sample *samples, size_t count,
     return list;
 }
 
-static void lack_note(struct broker_topic *topic, void *context) {
+static void samples_lack_mark(struct broker_topic *topic, void *context) {
     (void)topic;
     history_of(context)->lacks_samples = true;
 }
 
 // Adds this loop's samples. If its table is full, a topic lacks samples only if the loop has that
 // topic.
-static void loop_add(struct admin_call *call) {
+static void loop_samples_add(struct admin_call *call) {
     struct history_call *self = history_of(call);
     struct broker_topics *topics = call->site->topics;
     if (broker_trends_read(topics, self->scope, self->name, self->samples, self->count)) return;
     if (self->scope == TREND_OF_TOPIC)
-        broker_topics_visit_partitions(topics, self->name, lack_note, call);
+        broker_topics_visit_partitions(topics, self->name, samples_lack_mark, call);
     else
         self->lacks_samples = true;
 }
@@ -70,7 +70,7 @@ static void history_begin(struct admin_call *call, enum trend_scope scope, struc
     self->name = name;
     self->count = broker_trends_length(call->site->topics);
     self->samples = rt_arena_zero(call->arena, TREND_STEPS, sizeof(*self->samples));
-    admin_visit_all(call, loop_add, history_reply);
+    admin_visit_all(call, loop_samples_add, history_reply);
 }
 
 static void get_of_broker(struct admin_call *call) {
@@ -85,7 +85,7 @@ static void get_of_namespace(struct admin_call *call) {
 
 static void get_of_topic(struct admin_call *call) {
     struct broker_name name;
-    if (!admin_topic(call, &name)) return;
+    if (!admin_topic_require(call, &name)) return;
     if (name.partition >= 0)
         return admin_refuse(call, 405, "A partition has no history: ask for its partitioned topic");
     history_begin(call, TREND_OF_TOPIC, name.full);

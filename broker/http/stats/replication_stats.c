@@ -28,8 +28,8 @@ const struct broker_producer *replication_inbound(const struct broker_topic *top
     return NULL;
 }
 
-static void inbound(json_t *out, const struct broker_producer *producer, struct rt_arena *arena,
-                    uint64_t now_ns) {
+static void inbound_stats_add(json_t *out, const struct broker_producer *producer,
+                              struct rt_arena *arena, uint64_t now_ns) {
     const struct broker_traffic *in = broker_passed(producer ? producer->in : NULL);
     field_real(out, "msgRateIn", broker_traffic_rate(in, &in->messages, now_ns));
     field_real(out, "msgThroughputIn", broker_traffic_rate(in, &in->bytes, now_ns));
@@ -40,8 +40,8 @@ static void inbound(json_t *out, const struct broker_producer *producer, struct 
     field_text(out, "inboundConnectedSince", rt_bytes_of(field_time(arena, producer->began_ms)));
 }
 
-static void outbound(json_t *out, const struct broker_subscription *cursor, struct rt_arena *arena,
-                     uint64_t now_ns) {
+static void outbound_stats_add(json_t *out, const struct broker_subscription *cursor,
+                               struct rt_arena *arena, uint64_t now_ns) {
     const struct broker_traffic *traffic = broker_passed(cursor ? cursor->out : NULL);
     struct broker_replication_view view = {.trouble = ""};
     if (cursor) (void)broker_replication_view(cursor, &view);
@@ -70,8 +70,8 @@ json_t *replication_stats_json(const struct broker_topic *topic, struct rt_arena
         const char *cluster = broker_replication_cluster(cursor);
         if (!cluster) continue;
         json_t *out = json_object();
-        inbound(out, replication_inbound(topic, cluster), arena, now_ns);
-        outbound(out, cursor, arena, now_ns);
+        inbound_stats_add(out, replication_inbound(topic, cluster), arena, now_ns);
+        outbound_stats_add(out, cursor, arena, now_ns);
         json_object_set_new(all, cluster, out);
     }
     rt_list_each (node, &topic->producers) {  // clusters that only send to this one
@@ -81,8 +81,8 @@ json_t *replication_stats_json(const struct broker_topic *topic, struct rt_arena
         const char *cluster = rt_arena_text(arena, source);
         if (!source.size || json_object_get(all, cluster)) continue;
         json_t *out = json_object();
-        inbound(out, producer, arena, now_ns);
-        outbound(out, NULL, arena, now_ns);
+        inbound_stats_add(out, producer, arena, now_ns);
+        outbound_stats_add(out, NULL, arena, now_ns);
         json_object_set_new(all, cluster, out);
     }
     return all;

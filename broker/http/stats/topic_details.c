@@ -34,7 +34,7 @@ static json_t *cursor_json(const struct broker_subscription *item, bool is_reser
     field_text(row, "lagUnit", rt_bytes_of(lag_unit(&lag)));
     field_int(row, "backlogSize",
               managed_ledger_bytes_behind(item->topic->log, broker_subscription_acks(item)->done));
-    field_bool(row, "holds", !broker_subscription_only_shows(item));
+    field_bool(row, "holds", !broker_subscription_is_display_only(item));
     field_bool(row, "isActive", !lag.is_empty);
     if (block != BROKER_GOES_ON) field_text(row, "reason", rt_bytes_of(broker_block_name(block)));
     rt_buf_fini(&name);

@@ -19,13 +19,13 @@ static struct topic_stats_options options_of(struct admin_call *call) {
 }
 
 // Returns `answer`, after removing from its `member` the subscriptions that the client may not see.
-static json_t *visible_part(const struct topic_call *self, json_t *answer, const char *member) {
+static json_t *hidden_remove(const struct topic_call *self, json_t *answer, const char *member) {
     admin_subscriptions_filter(&self->call, &self->topic->name, json_object_get(answer, member));
     return answer;
 }
 
 static json_t *internals_of(const struct topic_call *self) {
-    return visible_part(self, topic_internals_json(self->topic, self->call.arena), "cursors");
+    return hidden_remove(self, topic_internals_json(self->topic, self->call.arena), "cursors");
 }
 
 // SIZE. It is estimated first, because statistics are built in one turn, and clients decide how
@@ -33,7 +33,7 @@ static json_t *internals_of(const struct topic_call *self) {
 
 enum { PARTY_VALUES = 20, SUBSCRIPTION_VALUES = 40, BYTES_PER_VALUE = 32 };
 
-static size_t party_values(const struct broker_party *party, struct rt_bytes name) {
+static size_t party_value_count(const struct broker_party *party, struct rt_bytes name) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&party->metadata));
     struct proto_pulsar_property pair;
     size_t values = PARTY_VALUES + (name.size + party->metadata.size) / BYTES_PER_VALUE;
@@ -41,8 +41,8 @@ static size_t party_values(const struct broker_party *party, struct rt_bytes nam
     return values;
 }
 
-static size_t subscription_values(const struct broker_subscription *subscription,
-                                  const struct topic_stats_options *options) {
+static size_t subscription_value_count(const struct broker_subscription *subscription,
+                                       const struct topic_stats_options *options) {
     size_t count = 0, values = SUBSCRIPTION_VALUES;
     const struct proto_ml_property *pairs =
         subscription->cursor ? managed_cursor_properties(subscription->cursor, &count) : NULL;
@@ -53,7 +53,8 @@ static size_t subscription_values(const struct broker_subscription *subscription
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
-        if (values <= RT_JSON_VALUES_MAX) values += party_values(&consumer->party, consumer->name);
+        if (values <= RT_JSON_VALUES_MAX)
+            values += party_value_count(&consumer->party, consumer->name);
     }
     return values;
 }
@@ -65,11 +66,11 @@ static bool stats_are_too_large(const struct broker_topic *topic,
         const struct broker_producer *producer =
             rt_container_of(node, struct broker_producer, link);
         if (!options->without_publishers && values <= RT_JSON_VALUES_MAX)
-            values += party_values(&producer->party, producer->name);
+            values += party_value_count(&producer->party, producer->name);
     }
     for (const struct broker_subscription *item = topic->subscriptions;
          item && values <= RT_JSON_VALUES_MAX; item = item->hh.next)
-        values += subscription_values(item, options);
+        values += subscription_value_count(item, options);
     return values > RT_JSON_VALUES_MAX;
 }
 
@@ -108,7 +109,7 @@ static void ages_end(struct stats_call *own) {
 }
 
 // Sets the age of `subscription`, and goes on to the next one. 0: not known.
-static void age_note(struct stats_call *own, uint64_t time_ms) {
+static void age_record(struct stats_call *own, uint64_t time_ms) {
     if (time_ms) stats_count_set(own->subscription, "earliestMsgPublishTimeInBacklog", time_ms);
     if (time_ms && (!own->earliest_ms || time_ms <= own->earliest_ms)) {
         own->earliest_ms = time_ms;
@@ -119,7 +120,7 @@ static void age_note(struct stats_call *own, uint64_t time_ms) {
 
 static void on_age(struct broker_search *search) {
     struct stats_call *own = rt_container_of(search, struct stats_call, search);
-    age_note(own, search->time_ms);
+    age_record(own, search->time_ms);
     ages_next(own);
 }
 
@@ -135,7 +136,7 @@ static void ages_next(struct stats_call *own) {
         uint64_t ordinal = acks ? broker_acks_next_open(acks, acks->done + 1) : last + 1;
         if (ordinal <= last && (is_precise || !managed_ledger_reads_tiered(topic->log, ordinal)))
             return broker_search_entry(topic, &own->search, ordinal, on_age);
-        age_note(own, ordinal <= last ? managed_ledger_time_estimate(topic->log, ordinal) : 0);
+        age_record(own, ordinal <= last ? managed_ledger_time_estimate(topic->log, ordinal) : 0);
     }
     ages_end(own);
 }
@@ -186,7 +187,7 @@ static void get_stats(struct admin_call *call) {
     topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_stats, stats_reply);
 }
 
-static void internals_take(struct topic_call *self, json_t *internals) {
+static void internals_result_set(struct topic_call *self, json_t *internals) {
     self->call.result = internals;
     topic_next(self);
 }
@@ -194,8 +195,8 @@ static void internals_take(struct topic_call *self, json_t *internals) {
 static void each_internals(struct topic_call *self) {
     json_t *internals = internals_of(self);
     if (self->topic->name.is_persistent && admin_query_is_true(&self->call, "metadata", false))
-        return topic_ledgers_read(self, internals, internals_take);
-    internals_take(self, internals);
+        return topic_ledgers_read(self, internals, internals_result_set);
+    internals_result_set(self, internals);
 }
 
 static void get_internals(struct admin_call *call) {
@@ -203,7 +204,7 @@ static void get_internals(struct admin_call *call) {
 }
 
 static void each_info(struct topic_call *self) {
-    self->call.result = visible_part(self, topic_info_json(self->topic), "cursors");
+    self->call.result = hidden_remove(self, topic_info_json(self->topic), "cursors");
     topic_next(self);
 }
 
@@ -233,7 +234,7 @@ static void part_collect(struct topic_call *self, struct topic_call *branch) {
     part_add(self, forwarded);
 }
 
-static void parts_reply(struct topic_call *self) {
+static void partitions_reply(struct topic_call *self) {
     struct stats_call *own = stats_of(self);
     const struct stats_value *sums = stats_sum_finish(own->sum);
     own->stats = stats_new(self->call.arena);
@@ -244,7 +245,7 @@ static void parts_reply(struct topic_call *self) {
     stats_reply(self);
 }
 
-static void each_part_internals(struct topic_call *self) {
+static void each_partition_internals(struct topic_call *self) {
     topic_next_with(self, internals_of(self));
 }
 
@@ -253,7 +254,8 @@ static void internals_merge(struct topic_call *self, json_t *answer) {
     json_object_set(json_object_get(self->call.result, "partitions"), name, answer);
 }
 
-static void parts_begin(struct admin_call *call, rt_err err, topic_step *each, topic_step *last) {
+static void partitions_begin(struct admin_call *call, rt_err err, topic_step *each,
+                             topic_step *last) {
     struct topic_call *self = topic_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *record = err ? json_object() : admin_record(call);
@@ -279,29 +281,30 @@ static void stats_begin(struct admin_call *call, rt_err err) {
     own->sum = stats_sum_new(call->arena, rt_random_u64(rt_loop_random(call->site->topics->loop)));
     own->parts = stats_new(call->arena);
     own->topic.collect = part_collect;
-    parts_begin(call, err, each_stats, parts_reply);
+    partitions_begin(call, err, each_stats, partitions_reply);
 }
 
 static void internals_begin(struct admin_call *call, rt_err err) {
     topic_call_of(call)->merge = internals_merge;
-    parts_begin(call, err, each_part_internals, topic_reply_result);
+    partitions_begin(call, err, each_partition_internals, topic_reply_result);
 }
 
-static void get_parts_stats(struct admin_call *call) {
+static void get_partitioned_stats(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
-    if (topic_named(self) && topic_partitions_path(self)) admin_read(call, stats_begin);
+    if (topic_name_parse(self) && topic_partitions_path_set(self)) admin_read(call, stats_begin);
 }
 
-static void get_parts_internals(struct admin_call *call) {
+static void get_partitioned_internals(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
-    if (topic_named(self) && topic_partitions_path(self)) admin_read(call, internals_begin);
+    if (topic_name_parse(self) && topic_partitions_path_set(self))
+        admin_read(call, internals_begin);
 }
 
 #define STATS_CALL sizeof(struct stats_call)
 static const struct admin_route routes[] = {
     {"GET", TOPIC_PATH "/stats", ADMIN_GET_STATS, get_stats, STATS_CALL,
      "Get the statistics of a topic"},
-    {"GET", TOPIC_PATH "/partitioned-stats", ADMIN_GET_STATS, get_parts_stats, STATS_CALL,
+    {"GET", TOPIC_PATH "/partitioned-stats", ADMIN_GET_STATS, get_partitioned_stats, STATS_CALL,
      "Get the statistics of a partitioned topic"},
     {"GET", TOPIC_PATH "/internal-info", ADMIN_GET_STATS, get_info, TOPIC_CALL,
      .help = "Get the managed ledger record of a topic"},
@@ -310,7 +313,7 @@ static const struct admin_route routes[] = {
     {"GET", TOPIC_PATH "/subscription/:subscription/why-blocked", ADMIN_CONSUME, admin_why_blocked,
      sizeof(struct why_blocked_call),
      "Get the reasons why a subscription does not deliver messages"},
-    {"GET", TOPIC_PATH "/partitioned-internalStats", ADMIN_GET_STATS, get_parts_internals,
+    {"GET", TOPIC_PATH "/partitioned-internalStats", ADMIN_GET_STATS, get_partitioned_internals,
      TOPIC_CALL, "Get the ledgers and cursors of all partitions of a topic"},
 };
 const struct admin_table admin_inspecting = ADMIN_TABLE(routes);

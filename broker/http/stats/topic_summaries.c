@@ -135,7 +135,7 @@ static void rows_cut(struct summaries *self) {
     self->is_cut = true;
 }
 
-static bool is_behind_page(const struct summaries *self, const char *name) {
+static bool is_after_page(const struct summaries *self, const char *name) {
     return self->is_cut && self->column == COLUMN_NAME &&
            strcmp(name, self->rows[self->limit - 1].name) > 0;
 }
@@ -168,26 +168,26 @@ static bool is_chosen(const struct summaries *self, const struct broker_topic *t
                                   !admin_is_denied(&self->call, BROKER_LOOKUP, topic->name.full));
 }
 
-static bool is_seen(const struct summaries *self, const struct broker_topic *topic,
-                    const char *subscription) {
+static bool is_visible(const struct summaries *self, const struct broker_topic *topic,
+                       const char *subscription) {
     return admin_sees_subscription(&self->call, &topic->name, rt_bytes_of(subscription));
 }
 
 static bool counts_for_row(const struct summaries *self, const struct broker_subscription *item) {
     const enum broker_audience audience = broker_audience_of(item);
     if (self->only_letters) return item == self->holder;
-    return item->cursor && is_seen(self, item->topic, item->name) &&
+    return item->cursor && is_visible(self, item->topic, item->name) &&
            (self->groups ? audience == BROKER_AUDIENCE_PULSAR : audience != BROKER_AUDIENCE_BROKER);
 }
 
 // Returns whether the topic holds dead letters. A client's own dead-letter policy marks no
 // subscription, so its topic is recognised only by "-DLQ" in the name.
-static bool letters_find(struct summaries *self, const struct broker_topic *topic) {
+static bool dead_letters_find(struct summaries *self, const struct broker_topic *topic) {
     const bool is_named =
         strstr(topic->full + topic->name.full.size - topic->name.local.size, "-DLQ") != NULL;
     self->holder = NULL;
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!at->cursor || !is_seen(self, topic, at->name)) continue;
+        if (!at->cursor || !is_visible(self, topic, at->name)) continue;
         if (queue_holds_letters(at)) {
             self->holder = at;
             return true;
@@ -209,9 +209,9 @@ static void group_offer(struct summaries *self, json_t *row) {
 
 static void groups_add(struct summaries *self, const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next)
-        if (is_seen(self, topic, at->name)) group_offer(self, admin_lag_json(at));
+        if (is_visible(self, topic, at->name)) group_offer(self, admin_lag_json(at));
     for (const struct broker_uncommitted *at = NULL; (at = broker_uncommitted_next(topic, at));)
-        if (is_seen(self, topic, at->subscription))
+        if (is_visible(self, topic, at->subscription))
             group_offer(self, admin_uncommitted_json(topic, at));
 }
 
@@ -226,7 +226,7 @@ static void values_fill(const struct summaries *self, const struct broker_topic 
     values[COLUMN_STORED] = (double)managed_ledger_bytes_behind(topic->log, 0);
     values[COLUMN_PRODUCERS] = topic->admission.count;
     for (; item; item = item->hh.next) {
-        if (!is_seen(self, topic, item->name)) continue;
+        if (!is_visible(self, topic, item->name)) continue;
         values[COLUMN_SUBSCRIPTIONS]++;
         values[COLUMN_CONSUMERS] += item->consumer_count;
         if (counts_for_row(self, item))
@@ -288,13 +288,13 @@ static void replicators_add(struct summaries *self, const struct broker_topic *t
     }
 }
 
-static void topic_look(struct summaries *self, struct broker_topic *topic) {
+static void topic_summarize(struct summaries *self, struct broker_topic *topic) {
     if (!is_chosen(self, topic)) return;
     self->topics++;
     replicators_add(self, topic);
     const char *found = strcasestr(topic->full, self->search);
     if (!found || (self->after && strcmp(topic->full, self->after) <= 0)) return;
-    if (self->only_letters && !letters_find(self, topic)) return;
+    if (self->only_letters && !dead_letters_find(self, topic)) return;
     if (self->groups) groups_add(self, topic);
     if (self->merges && topic->name.partition >= 0) {
         size_t end = (size_t)(found - topic->full) + strlen(self->search);
@@ -306,7 +306,7 @@ static void topic_look(struct summaries *self, struct broker_topic *topic) {
     row.has_offsets = self->names && broker_offsets_bounds(topic, &bounds);
     row.end_offset = bounds.end;
     if (row.has_offsets) row.offset_jumps = admin_offset_jumps_json(topic);
-    if (self->has_details && !is_behind_page(self, row.name))
+    if (self->has_details && !is_after_page(self, row.name))
         row.details = admin_topic_details(&self->call, topic);
     row_add_topic(self, &row, topic);
     row_offer(self, &row);
@@ -386,7 +386,7 @@ static void summaries_reply(struct admin_call *call) {
     admin_reply_json(call, out);
 }
 
-static void merged_slice_run(struct rt_task *task) {
+static void merged_rows_offer(struct rt_task *task) {
     struct summaries *self = rt_container_of(task, struct summaries, task);
     struct broker_topics *topics = self->call.site->topics;
     for (unsigned i = 0; i < SLICE && self->merged; i++) {
@@ -406,7 +406,7 @@ static void merged_slice_run(struct rt_task *task) {
 
 // Refuses with 404 if the namespace does not exist, which is checked only if the list has no topic
 // here. After other errors the list stays empty.
-static void on_space_read(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct summaries *self = summaries_of(call);
     if (err == RT_ENOTFOUND) {
         rt_free(self->rows);
@@ -414,23 +414,23 @@ static void on_space_read(struct admin_call *call, rt_err err) {
         json_decref(self->groups);
         return admin_refuse(call, 404, "Namespace does not exist");
     }
-    rt_task_init(&self->task, merged_slice_run, "admin.topic_summaries");
-    merged_slice_run(&self->task);
+    rt_task_init(&self->task, merged_rows_offer, "admin.topic_summaries");
+    merged_rows_offer(&self->task);
 }
 
 static void rows_finish(struct admin_call *call) {
     const struct summaries *self = summaries_of(call);
-    if (self->topics || self->names || !self->tenant.size) return on_space_read(call, RT_OK);
-    admin_read(call, on_space_read);
+    if (self->topics || self->names || !self->tenant.size) return on_namespace_read(call, RT_OK);
+    admin_read(call, on_namespace_read);
 }
 
 static void shard_begin(struct admin_call *call);
 
-static void slice_run(struct rt_task *task) {
+static void topics_summarize(struct rt_task *task) {
     struct summaries *self = rt_container_of(task, struct summaries, task);
     struct admin_call *call = &self->call;
     for (unsigned i = 0; i < SLICE && self->walk.next; i++) {
-        topic_look(self, self->walk.next);
+        topic_summarize(self, self->walk.next);
         self->walk.next = self->walk.next->hh.next;
     }
     if (self->walk.next) return rt_defer(call->site->topics->loop, &self->task);
@@ -446,8 +446,8 @@ static void shard_begin(struct admin_call *call) {
     self->is_loading |= !rt_list_is_empty(&call->site->topics->bundle_loads.items);
     broker_walk_add(call->site->topics, &self->walk);
     self->walk.next = call->site->topics->items;
-    rt_task_init(&self->task, slice_run, "admin.topic_summaries");
-    slice_run(&self->task);
+    rt_task_init(&self->task, topics_summarize, "admin.topic_summaries");
+    topics_summarize(&self->task);
 }
 
 // REQUEST
@@ -484,7 +484,7 @@ static void summaries_begin(struct admin_call *call) {
     struct summaries *self = summaries_of(call);
     if (!options_read(self) || !admin_is_for_this_broker(call)) return;
     if (strcmp(call->route->method, "POST") == 0) {
-        if (!admin_body(call)) return;
+        if (!admin_body_parse(call)) return;
         if (!json_is_object(call->body))
             return admin_refuse(call, 400, "The body must be an object whose keys are topics");
         self->names = call->body;
@@ -495,11 +495,11 @@ static void summaries_begin(struct admin_call *call) {
     shard_begin(call);
 }
 
-static void get_of_space(struct admin_call *call) {
+static void get_of_namespace(struct admin_call *call) {
     struct summaries *self = summaries_of(call);
     self->tenant = rt_bytes_of(admin_param(call, "tenant"));
     self->space = rt_bytes_of(admin_param(call, "namespace"));
-    if (admin_space_path(call)) summaries_begin(call);
+    if (admin_namespace_path_set(call)) summaries_begin(call);
 }
 
 static const struct admin_route routes[] = {
@@ -507,12 +507,12 @@ static const struct admin_route routes[] = {
      .call_size = sizeof(struct summaries),
      .help = "Search and sort the topics of a broker, with traffic, backlog and what blocks them"},
     {"GET", "/admin/v2/namespaces/:tenant/:namespace/topicSummaries", ADMIN_GET_TOPICS,
-     get_of_space, sizeof(struct summaries),
+     get_of_namespace, sizeof(struct summaries),
      "Search and sort the topics of a namespace on a broker"},
     {"POST", "/admin/v2/broker-stats/topic-summaries", ADMIN_MONITOR, summaries_begin,
      sizeof(struct summaries), "Get the summaries of named topics on a broker"},
     {"POST", "/admin/v2/namespaces/:tenant/:namespace/topicSummaries", ADMIN_GET_TOPICS,
-     get_of_space, sizeof(struct summaries),
+     get_of_namespace, sizeof(struct summaries),
      "Get the summaries of named topics of a namespace on a broker"},
 };
 const struct admin_table admin_topic_summaries = ADMIN_TABLE(routes);

@@ -296,7 +296,7 @@ static void on_canceled(struct rt_task *task) {
     on_answer(&self->question, BROKER_MANAGE_UNAVAILABLE, "", NULL);
 }
 
-static void question_cancel(struct admin_call *call) {
+static void query_cancel(struct admin_call *call) {
     struct why_blocked_call *self = self_of(topic_call_of(call));
     call->cancel = NULL;
     self->question.abandon(&self->question);
@@ -304,7 +304,7 @@ static void question_cancel(struct admin_call *call) {
     rt_defer(call->site->service->loop, &self->canceled);
 }
 
-static void listener_ask(struct why_blocked_call *self) {
+static void listener_query(struct why_blocked_call *self) {
     struct admin_call *call = &self->topic.call;
     self->arguments = json_object();
     field_text(self->arguments, self->listener->argument, rt_bytes_of(self->name));
@@ -318,7 +318,7 @@ static void listener_ask(struct why_blocked_call *self) {
         .authorization = rt_http_header(call->http, "Authorization"),
         .principal = &self->principal,
         .done = on_answer};
-    call->cancel = question_cancel;
+    call->cancel = query_cancel;
     if (!broker_operator_call_start(&self->question, call->site->service, self->listener->name))
         on_answer(&self->question, BROKER_MANAGE_UNSUPPORTED, "", NULL);
 }
@@ -366,7 +366,7 @@ static const struct broker_subscription *subscription_find(struct topic_call *to
     return found;
 }
 
-static void each_why(struct topic_call *topic) {
+static void each_reasons(struct topic_call *topic) {
     struct why_blocked_call *self = self_of(topic);
     const struct broker_subscription *subscription = subscription_find(topic);
     // A Kafka group has a subscription only on the partitions for which it has committed.
@@ -402,12 +402,12 @@ static void reasons_reply(struct topic_call *topic) {
     if (!self_of(topic)->listener || admin_is_closing(topic->call.admin) ||
         !admin_query_is_true(&topic->call, "consumers", true))
         return topic_reply_result(topic);
-    listener_ask(self_of(topic));
+    listener_query(self_of(topic));
 }
 
 void admin_why_blocked(struct admin_call *call) {
     topic_call_of(call)->merge = reasons_merge;
     topic_call_of(call)->collect = listener_collect;
     topic_call_of(call)->peer_query = "consumers=false";  // this broker asks once for all
-    topic_run(call, TOPIC_EVERY, each_why, reasons_reply);
+    topic_run(call, TOPIC_EVERY, each_reasons, reasons_reply);
 }

@@ -37,7 +37,7 @@ static void real_write(const struct broker_avro_type *type, double value, struct
 }
 
 // Converts characters to bytes. Returns false if one is above U+00FF.
-static bool latin_take(const json_t *value, struct rt_buf *bytes) {
+static bool latin1_convert(const json_t *value, struct rt_buf *bytes) {
     struct rt_bytes text = RT_BYTES(json_string_value(value), json_string_length(value));
     while (text.size) {
         uint32_t code = 0;
@@ -53,7 +53,7 @@ static bool latin_take(const json_t *value, struct rt_buf *bytes) {
 static rt_err bytes_write(const struct broker_avro_type *type, const json_t *value,
                           struct rt_buf *out, struct rt_why *why) {
     struct rt_buf bytes = {0};
-    bool fits = json_is_string(value) && latin_take(value, &bytes);
+    bool fits = json_is_string(value) && latin1_convert(value, &bytes);
     if (type->kind == BROKER_AVRO_FIXED) fits &= (int64_t)bytes.size == type->size;
     if (fits && type->kind == BROKER_AVRO_BYTES) long_write((int64_t)bytes.size, out);
     if (fits) rt_buf_append(out, rt_buf_bytes(&bytes));

@@ -61,7 +61,7 @@ static bool is_deleted(struct managed_scan *scan) {
     return !subscription_of(own_of_scan(scan));
 }
 
-static void unread_refuse(struct backlog_call *own, rt_err err) {
+static void read_error_refuse(struct backlog_call *own, rt_err err) {
     if (own->wanted && own->messages)
         return topic_refuse(&own->topic, 500,
                             "Failed to read the backlog after skipping %" PRIu64 " messages: %s",
@@ -119,7 +119,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct backlog_call *own = own_of_scan(scan);
     struct broker_subscription *subscription = topic_subscription(&own->topic);
     if (!subscription) return;
-    if (err) return unread_refuse(own, err);
+    if (err) return read_error_refuse(own, err);
     own->finish(own, subscription, own->is_aborted);
 }
 
@@ -192,7 +192,7 @@ static void each_analyze(struct topic_call *self) {
 }
 
 static void analyze(struct admin_call *call) {
-    if (admin_body(call)) topic_run(call, TOPIC_ONE, each_analyze, topic_reply_result);
+    if (admin_body_parse(call)) topic_run(call, TOPIC_ONE, each_analyze, topic_reply_result);
 }
 
 // COUNTING MESSAGES, on all partitions within one limit

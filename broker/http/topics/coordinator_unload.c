@@ -38,7 +38,7 @@ bool coordinator_unload(struct topic_call *self) {
     txn_assigned_topic((uint64_t)self->name.partition, &assigned);
     if (!rt_bytes_equal(self->name.full, assigned.name.full)) return false;
     self->search = (struct admin_search){.ask = {.only_looks = true}, .here = on_here};
-    broker_ask_topic(&self->search.ask, &self->name);
+    broker_ask_set_topic(&self->search.ask, &self->name);
     admin_search(&self->call, &self->search);
     return true;
 }

@@ -271,7 +271,7 @@ static void on_origin_read(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND &&
         !broker_partitions_are_current(broker_service_records(call->site->service)))
         err = RT_ETIMEDOUT;
-    if (topic_partitions_take(call, err, &own_of(topic_call_of(call))->letters.partitions))
+    if (topic_partitions_parse(call, err, &own_of(topic_call_of(call))->letters.partitions))
         topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, sent_reply);
 }
 
@@ -283,7 +283,7 @@ static void origin_read(struct admin_call *call) {
     broker_partitions_path(origin, &path);
     const char *text = rt_arena_text(call->arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);
-    if (admin_path(call, "%s", text)) admin_read(call, on_origin_read);
+    if (admin_path_set(call, "%s", text)) admin_read(call, on_origin_read);
 }
 
 static void on_permitted(struct admin_call *call, rt_err err) {
@@ -297,8 +297,9 @@ static void on_permitted(struct admin_call *call, rt_err err) {
 
 static void post_send_back(struct admin_call *call) {
     struct letters_call *own = own_of(topic_call_of(call));
-    if (!topic_named(&own->topic) || !query_read(own)) return;
-    const char *objection = queue_target_objection(&own->topic.name, own->letters.origin, false);
+    if (!topic_name_parse(&own->topic) || !query_read(own)) return;
+    const char *objection =
+        queue_target_refusal_reason(&own->topic.name, own->letters.origin, false);
     if (objection) return admin_refuse(call, 412, "The origin is not permitted: %s", objection);
     own->topic.merge = sent_merge;
     own->began_ms = own->letters.before_ms;

@@ -24,7 +24,7 @@ static void refuse_closing(struct topic_call *self) {
 
 static void staging_run(struct admin_call *call, topic_step *each) {
     struct topic_call *self = topic_call_of(call);
-    if (!topic_named(self)) return;
+    if (!topic_name_parse(self)) return;
     if (!broker_name_is_staging(&self->name))
         return admin_refuse(call, 412, "%s", BROKER_HALF_NAME_RULE);
     topic_run(call, TOPIC_ITSELF, each, topic_reply_result);

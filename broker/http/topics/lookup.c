@@ -40,10 +40,10 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
 }
 
 // Unlike the service, this route refuses a topic whose namespace does not exist.
-static void space_read(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct lookup_call *self = lookup_of(call);
     struct broker_service *service = call->site->service;
-    err = admin_space_err(call, err);
+    err = admin_namespace_err(call, err);
     if (err) return admin_refuse_err(call, err, "Namespace not found");
     self->query = (struct broker_owner_query){.network = rt_bytes_of(listener_of(call)),
                                               .is_authoritative =
@@ -56,8 +56,8 @@ static void space_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_lookup(struct admin_call *call) {
-    if (!admin_topic(call, &lookup_of(call)->name)) return;
-    if (admin_space_path(call)) admin_read(call, space_read);
+    if (!admin_topic_require(call, &lookup_of(call)->name)) return;
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 static const struct admin_route routes[] = {

@@ -55,20 +55,20 @@ struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
 struct broker_manage_request *admin_manage_topic(struct admin_call *call,
                                                  enum broker_manage_action action) {
     struct broker_name name;
-    if (!admin_domain_is_known(call) || !admin_topic(call, &name)) return NULL;
+    if (!admin_domain_is_known(call) || !admin_topic_require(call, &name)) return NULL;
     struct broker_manage_request *request = admin_manage_namespace(call, action);
     request->topic = name.full;
     return request;
 }
 
-bool admin_manage_body(struct broker_manage_request *request) {
+bool admin_manage_body_parse(struct broker_manage_request *request) {
     struct broker_manage_request copy = *request;
     struct admin_call *call = own_of(request)->call;
     assert(!request->value);
     bool is_valid = broker_manage_check_names(&copy);
     if (!is_valid) admin_manage_has_failed(call, &copy.result);
     broker_manage_fini(&copy);
-    return is_valid && admin_body(call);
+    return is_valid && admin_body_parse(call);
 }
 
 void admin_manage_run(struct broker_manage_request *request, admin_managed *next) {
@@ -99,7 +99,7 @@ void admin_manage_reply(struct admin_call *call, const struct broker_manage_resu
     admin_reply_json(call, json_incref(result->value));
 }
 
-bool admin_properties_take(struct admin_call *call, json_t *properties) {
+bool admin_properties_parse(struct admin_call *call, json_t *properties) {
     const char *key;
     json_t *value;
     json_object_foreach(properties, key, value) {

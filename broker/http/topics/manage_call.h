@@ -25,7 +25,7 @@ struct broker_manage_request *admin_manage_topic(struct admin_call *call,
                                                  enum broker_manage_action action);
 // Checks the names in the request, then parses the call's body, in the order of Pulsar's refusals.
 // Returns false after refusing the call.
-bool admin_manage_body(struct broker_manage_request *request);
+bool admin_manage_body_parse(struct broker_manage_request *request);
 // Runs the request, and continues with `next` whatever its result is.
 void admin_manage_run(struct broker_manage_request *request, admin_managed *next);
 // Returns true after refusing or redirecting the call, if the result is an error.
@@ -37,6 +37,6 @@ void admin_manage_reply(struct admin_call *call, const struct broker_manage_resu
 bool admin_domain_is_known(struct admin_call *call);
 // Turns the numbers and booleans among the properties of a topic or subscription into texts, as
 // Pulsar does. Returns false after refusing the call.
-bool admin_properties_take(struct admin_call *call, json_t *properties);
+bool admin_properties_parse(struct admin_call *call, json_t *properties);
 
 #endif

@@ -54,7 +54,7 @@ static bool is_printable(struct rt_bytes text) {
     return true;
 }
 
-static void header(struct headers *to, const char *name, struct rt_bytes value) {
+static void header_add(struct headers *to, const char *name, struct rt_bytes value) {
     if (value.size <= VALUE_SIZE_MAX && is_printable(value))
         rt_http_reply_header(to->request, name, rt_arena_text(to->arena, value));
     else
@@ -72,7 +72,7 @@ static void header_time(struct headers *to, const char *name, uint64_t ms) {
 static void header_base64(struct headers *to, const char *name, struct rt_bytes value) {
     struct rt_buf text = {0};
     rt_base64_encode(value, false, &text);
-    header(to, name, rt_buf_bytes(&text));
+    header_add(to, name, rt_buf_bytes(&text));
     rt_buf_fini(&text);
 }
 
@@ -86,7 +86,7 @@ static void header_key(struct headers *to, const struct proto_pulsar_metadata *m
         header_base64(to, "X-Pulsar-partition-key", key);
         is_base64 = true;
     } else {
-        header(to, "X-Pulsar-partition-key", key);
+        header_add(to, "X-Pulsar-partition-key", key);
     }
     if (is_base64 || metadata->has_partition_key_b64_encoded)
         rt_http_reply_header(to->request, "X-Pulsar-partition-key-b64-encoded",
@@ -94,7 +94,7 @@ static void header_key(struct headers *to, const struct proto_pulsar_metadata *m
 }
 
 // Appends JSON with the character DEL escaped, because JSON permits it and a header does not.
-static int append(const char *text, size_t size, void *out) {
+static int escaped_append(const char *text, size_t size, void *out) {
     for (size_t i = 0; i < size; i++)
         rt_buf_append(out, text[i] == '\x7f' ? RT_BYTES_LITERAL("\\u007F") : RT_BYTES(text + i, 1));
     return 0;
@@ -102,12 +102,13 @@ static int append(const char *text, size_t size, void *out) {
 
 static void text_append(struct rt_buf *out, struct rt_bytes text) {
     json_t *string = rt_json_text(text);  // replaces invalid UTF-8
-    RT_IGNORE(json_dump_callback(string, append, out, JSON_ENSURE_ASCII | JSON_ENCODE_ANY) != 0);
+    RT_IGNORE(
+        json_dump_callback(string, escaped_append, out, JSON_ENSURE_ASCII | JSON_ENCODE_ANY) != 0);
     json_decref(string);
 }
 
 // Puts as many properties into one header as fit. Another header has the number of omitted ones.
-static void properties(struct headers *to, const struct proto_pulsar_metadata *metadata) {
+static void properties_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
     struct rt_buf all = {0}, pair = {0};
     uint64_t omitted = 0;
     size_t tried_bytes = 0;
@@ -139,14 +140,14 @@ static void properties(struct headers *to, const struct proto_pulsar_metadata *m
     rt_buf_fini(&pair);
 }
 
-static void texts(struct headers *to, const struct proto_pulsar_metadata *metadata) {
-    header(to, "X-Pulsar-producer-name", metadata->producer_name);
+static void texts_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
+    header_add(to, "X-Pulsar-producer-name", metadata->producer_name);
     if (metadata->has_replicated_from)
-        header(to, "X-Pulsar-replicated-from", metadata->replicated_from);
+        header_add(to, "X-Pulsar-replicated-from", metadata->replicated_from);
     if (metadata->has_partition_key) header_key(to, metadata);
-    if (metadata->has_uuid) header(to, "X-Pulsar-uuid", metadata->uuid);
+    if (metadata->has_uuid) header_add(to, "X-Pulsar-uuid", metadata->uuid);
     if (metadata->has_encryption_algo)
-        header(to, "X-Pulsar-encryption-algo", metadata->encryption_algo);
+        header_add(to, "X-Pulsar-encryption-algo", metadata->encryption_algo);
     if (metadata->has_schema_version)
         header_base64(to, "X-Pulsar-Base64-schema-version", metadata->schema_version);
     if (metadata->has_ordering_key)
@@ -158,7 +159,7 @@ static void texts(struct headers *to, const struct proto_pulsar_metadata *metada
                              proto_pulsar_compression_names[metadata->compression].name);
 }
 
-static void numbers(struct headers *to, const struct proto_pulsar_metadata *metadata) {
+static void numbers_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
     header_int(to, "X-Pulsar-sequence-id", metadata->sequence_id);
     if (metadata->has_highest_sequence_id &&
         metadata->highest_sequence_id != PROTO_METADATA_UNNUMBERED)
@@ -180,7 +181,7 @@ static void numbers(struct headers *to, const struct proto_pulsar_metadata *meta
                          metadata->encryption_keys_count ? "true" : "false");
 }
 
-static void times(struct headers *to, const struct proto_pulsar_metadata *metadata) {
+static void times_add(struct headers *to, const struct proto_pulsar_metadata *metadata) {
     header_time(to, "X-Pulsar-publish-time", metadata->publish_time);
     if (metadata->has_event_time) header_time(to, "X-Pulsar-event-time", metadata->event_time);
     if (metadata->has_deliver_at_time)
@@ -188,9 +189,9 @@ static void times(struct headers *to, const struct proto_pulsar_metadata *metada
 }
 
 // Sets the headers about transactions, by which clients hide messages of open and aborted ones.
-static void transactions(struct headers *to, struct broker_topic *topic,
-                         const struct managed_entry *entry,
-                         const struct proto_pulsar_metadata *metadata) {
+static void txn_headers_add(struct headers *to, struct broker_topic *topic,
+                            const struct managed_entry *entry,
+                            const struct proto_pulsar_metadata *metadata) {
     const struct broker_txn_id id = {metadata->txnid_most_bits, metadata->txnid_least_bits};
     struct proto_ml_position first;
     bool is_aborted = false;
@@ -198,7 +199,7 @@ static void transactions(struct headers *to, struct broker_topic *topic,
     if (metadata->has_txnid_least_bits && metadata->has_txnid_most_bits) {
         header_int(to, "X-Pulsar-txnid-least-bits", id.least);
         header_int(to, "X-Pulsar-txnid-most-bits", id.most);
-        (void)broker_txn_on_topic(topic, &id, &first, &is_aborted);
+        (void)broker_txn_is_on_topic(topic, &id, &first, &is_aborted);
         if (managed_ledger_is_shadow(topic->log) && !metadata->has_marker_type) {
             const enum broker_dispatch_decision decision =
                 broker_txn_shadow_decision(topic, entry->ordinal);
@@ -226,9 +227,9 @@ static rt_err uncompress(const struct proto_pulsar_metadata *metadata, struct rt
     return err;
 }
 
-static bool has_room(const struct topic_call *self, size_t size) {
+static bool has_memory(const struct topic_call *self, size_t size) {
     struct rt_account *account = broker_role_account_get(self->topic->loop, self->call.role);
-    const bool fits = broker_copy_has_room(rt_flight_budget(self->topic->loop, account), size);
+    const bool fits = broker_copy_has_memory(rt_flight_budget(self->topic->loop, account), size);
     rt_account_drop(account);
     return fits;
 }
@@ -247,7 +248,7 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
                          &body);
     if (err) {
         topic_refuse(self, 500, "Failed to decode the message: %s", rt_err_text(err));
-    } else if (!has_room(self, body.size)) {
+    } else if (!has_memory(self, body.size)) {
         topic_refuse(self, 503, "The broker has no memory for answers now; retry later");
     } else {
         struct headers to = {self->call.http, arena};
@@ -258,11 +259,11 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
             header_int(&to, "X-Pulsar-num-batch-message", (uint64_t)metadata.num_messages_in_batch);
             header_int(&to, "X-Pulsar-batch-size", parts.payload.size);
         }
-        properties(&to, &metadata);
-        times(&to, &metadata);
-        texts(&to, &metadata);
-        numbers(&to, &metadata);
-        transactions(&to, self->topic, entry, &metadata);
+        properties_add(&to, &metadata);
+        times_add(&to, &metadata);
+        texts_add(&to, &metadata);
+        numbers_add(&to, &metadata);
+        txn_headers_add(&to, self->topic, entry, &metadata);
         topic_reply(self, 200, "application/octet-stream", body);
     }
     rt_buf_fini(&plain);
@@ -346,7 +347,7 @@ static void get_peek(struct admin_call *call) {
     if (number_read(call, "count", 0)) topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_peek, NULL);
 }
 
-static void on_piece(struct broker_piece_search *search, rt_err err) {
+static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     struct topic_call *self = &rt_container_of(search, struct message_call, piece)->topic;
     if (err == RT_ENOTFOUND || search->result == BROKER_PIECE_ABSENT)
         return topic_refuse(self, 404, "Message id not found");
@@ -356,9 +357,10 @@ static void on_piece(struct broker_piece_search *search, rt_err err) {
 
 // The query's batchIndex completes the id of a producer whose batch was split.
 static void each_entry(struct topic_call *self) {
-    const int64_t *numbers = own_of(self)->numbers;
-    uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(self->topic->log),
-                                         (struct proto_ml_position){numbers[0], numbers[1]});
+    const int64_t *numbers_add = own_of(self)->numbers;
+    uint64_t ordinal =
+        broker_ordinal_of(managed_ledger_spans(self->topic->log),
+                          (struct proto_ml_position){numbers_add[0], numbers_add[1]});
     const char *text = admin_query(&self->call, "batchIndex");
     char *end = NULL;
     long long index = text ? strtoll(text, &end, 10) : -1;
@@ -366,7 +368,8 @@ static void each_entry(struct topic_call *self) {
         return topic_refuse(self, 400, "batchIndex is not the index of a message");
     if (!ordinal) return topic_refuse(self, 404, "Message id not found");
     if (index <= 0) return entry_read(self, ordinal);
-    broker_piece_search(self->topic, &own_of(self)->piece, ordinal, (uint32_t)index, on_piece);
+    broker_piece_search(self->topic, &own_of(self)->piece, ordinal, (uint32_t)index,
+                        on_piece_found);
 }
 
 static void get_entry(struct admin_call *call) {
@@ -426,7 +429,7 @@ static void last_read(struct topic_call *self, uint64_t last);
 static bool is_hidden(const struct broker_topic *topic, const struct broker_entry_facts *facts) {
     struct proto_ml_position first;
     bool is_aborted = false;
-    if (facts->has_txn) (void)broker_txn_on_topic(topic, &facts->txn, &first, &is_aborted);
+    if (facts->has_txn) (void)broker_txn_is_on_topic(topic, &facts->txn, &first, &is_aborted);
     return facts->is_marker || is_aborted;
 }
 
@@ -485,7 +488,7 @@ static void each_size(struct topic_call *self) {
 }
 
 static void put_backlog_size(struct admin_call *call) {
-    if (admin_body(call)) topic_run(call, TOPIC_ONE, each_size, topic_reply_result);
+    if (admin_body_parse(call)) topic_run(call, TOPIC_ONE, each_size, topic_reply_result);
 }
 
 #define MESSAGE_CALL sizeof(struct message_call)

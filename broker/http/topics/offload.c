@@ -33,7 +33,7 @@ static void each_start(struct topic_call *self) {
 }
 
 static void put_offload(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!call->body) return admin_refuse(call, 400, "The body must be a message id");
     topic_run(call, TOPIC_ONE, each_start, NULL);
 }

@@ -34,7 +34,8 @@ static void description_reply(struct admin_call *call, const struct broker_manag
         !admin_query_is_true(call, "checkAllowAutoCreation", false))
         return admin_manage_reply(call, result);
     *query = (struct broker_partitions_query){.creates = true, .done = on_resolved};
-    if (admin_topic(call, &name)) broker_resolve_partitions(call->site->service, &name, query);
+    if (admin_topic_require(call, &name))
+        broker_resolve_partitions(call->site->service, &name, query);
 }
 
 static void get_partitions(struct admin_call *call) {
@@ -55,8 +56,8 @@ static int64_t count_of(const json_t *body) {
 static void put_partitions(struct admin_call *call) {
     struct broker_manage_request *request =
         admin_manage_topic(call, BROKER_MANAGE_CREATE_PARTITIONED);
-    if (!request || !admin_manage_body(request)) return;
-    if (!admin_properties_take(call, json_object_get(call->body, "properties"))) return;
+    if (!request || !admin_manage_body_parse(request)) return;
+    if (!admin_properties_parse(call, json_object_get(call->body, "properties"))) return;
     request->partitions = count_of(call->body);
     request->value = json_incref(json_object_get(call->body, "properties"));
     request->is_local = admin_query_is_true(call, "createLocalTopicOnly", false);
@@ -66,7 +67,7 @@ static void put_partitions(struct admin_call *call) {
 
 static void post_partitions(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_GROW);
-    if (!request || !admin_manage_body(request)) return;
+    if (!request || !admin_manage_body_parse(request)) return;
     request->partitions = count_of(call->body);
     request->is_local = admin_query_is_true(call, "updateLocalTopicOnly", false);
     request->is_forced = admin_query_is_true(call, "force", false);
@@ -83,7 +84,7 @@ static void preparation_reply(struct admin_call *call, const struct broker_manag
 static void post_shared_partitions(struct admin_call *call) {
     if (!admin_query(call, "madeMs")) return admin_refuse(call, 400, "The query lacks madeMs");
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_GROW);
-    if (!request || !admin_manage_body(request)) return;
+    if (!request || !admin_manage_body_parse(request)) return;
     request->partitions = count_of(call->body);
     request->key = admin_query(call, "madeMs");
     admin_manage_run(request, preparation_reply);
@@ -98,11 +99,12 @@ static void delete_partitions(struct admin_call *call) {
 }
 
 // A cluster that does not replicate deletions keeps its partitions.
-static void options_read(struct admin_call *call, rt_err err) {
+static void on_options_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *options = err ? NULL : admin_record(call);
     if (!err && !options) return;
-    const bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    const bool travels =
+        broker_definition_kind_is_replicated(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
     if (!travels || offload_custody_is_denied(call->site->topics->storage->offload))
         return admin_reply_empty(call);
@@ -116,12 +118,12 @@ static void options_read(struct admin_call *call, rt_err err) {
 
 static void delete_shared_partitions(struct admin_call *call) {
     struct broker_name name;
-    if (!admin_topic(call, &name)) return;
+    if (!admin_topic_require(call, &name)) return;
     if (!admin_query(call, "madeMs")) return admin_refuse(call, 400, "The query lacks madeMs");
     const struct rt_bytes space = broker_name_namespace(&name);
-    if (admin_path(call, BROKER_DEFINITIONS_ROOT "/%.*s/" BROKER_DEFINITION_OPTIONS,
-                   (int)space.size, (const char *)space.data))
-        admin_read(call, options_read);
+    if (admin_path_set(call, BROKER_DEFINITIONS_ROOT "/%.*s/" BROKER_DEFINITION_OPTIONS,
+                       (int)space.size, (const char *)space.data))
+        admin_read(call, on_options_read);
 }
 
 static void post_missed(struct admin_call *call) {

@@ -39,7 +39,7 @@ static bool number_read(struct admin_call *call, const char *name) {
 
 static bool position_read(struct admin_call *call) {
     struct position_call *own = own_of(topic_call_of(call));
-    if (!admin_body(call)) return false;
+    if (!admin_body_parse(call)) return false;
     own->is_after = json_is_true(json_object_get(call->body, "isExcluded")) ||
                     json_is_true(json_object_get(call->body, "excluded"));
     const json_t *batch = json_object_get(call->body, "batchIndex");
@@ -131,7 +131,7 @@ void topic_next_when_stored(struct topic_call *self, const struct broker_subscri
 
 // RESETTING. Consumers are disconnected first and reconnect.
 
-static void reset(struct topic_call *self, uint64_t done) {
+static void cursor_reset(struct topic_call *self, uint64_t done) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription) return;  // it was deleted meanwhile
     subscription->is_fenced = false;
@@ -150,7 +150,7 @@ static void reset(struct topic_call *self, uint64_t done) {
 }
 
 // Disconnects the consumers and lets none reconnect. Returns false after refusing the call.
-static bool fence(struct topic_call *self) {
+static bool cursor_fence(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription || !topic_may_move(self, subscription)) return false;
     if (subscription->is_fenced) {
@@ -165,22 +165,22 @@ static bool fence(struct topic_call *self) {
 }
 
 // If the entries cannot be read, the subscription is not moved.
-static void refuse_unread(struct topic_call *self, rt_err err) {
+static void refuse_read_error(struct topic_call *self, rt_err err) {
     topic_refuse(self, 500, "Failed to read the messages: %s", rt_err_text(err));
 }
 
 static void on_time(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
-    if (!search->err) return reset(self, search->ordinal - 1);
+    if (!search->err) return cursor_reset(self, search->ordinal - 1);
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription) return;  // the call has ended, and `search` with it
     subscription->is_fenced = false;
-    refuse_unread(self, search->err);
+    refuse_read_error(self, search->err);
 }
 
 static void each_reset_time(struct topic_call *self) {
     struct position_call *own = own_of(self);
-    if (fence(self)) broker_search_time(self->topic, &own->search, own->number, on_time);
+    if (cursor_fence(self)) broker_search_time(self->topic, &own->search, own->number, on_time);
 }
 
 // Resets into the middle of a batch. The entry was read to find out the size of the batch.
@@ -201,7 +201,7 @@ static void on_batch(struct managed_lookup *lookup, const struct managed_answer 
     else if (!err)
         broker_subscription_reset(subscription, own->is_after ? ordinal : ordinal - 1);
     broker_taken_add(subscription, before);
-    if (err) return refuse_unread(self, err);
+    if (err) return refuse_read_error(self, err);
     topic_next_when_stored(self, subscription);
 }
 
@@ -210,28 +210,28 @@ static void batch_read(struct position_call *own, uint64_t ordinal) {
 }
 
 // The id may be that of a producer whose batch was split.
-static void on_piece(struct broker_piece_search *search, rt_err err) {
+static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     struct position_call *own = rt_container_of(search, struct position_call, piece);
     struct topic_call *self = &own->topic;
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription) return;  // the call has ended, and `search` with it
     if (!err && search->result == BROKER_PIECE_UNSPLIT) return batch_read(own, search->ordinal);
     subscription->is_fenced = false;
-    if (err) return refuse_unread(self, err);
+    if (err) return refuse_read_error(self, err);
     if (search->result == BROKER_PIECE_ABSENT)
         return topic_refuse(self, 404, "The batch has no stored message with this index");
     own->position = broker_position_of(managed_ledger_spans(self->topic->log), search->ordinal);
-    reset(self, own->is_after ? search->ordinal : search->ordinal - 1);
+    cursor_reset(self, own->is_after ? search->ordinal : search->ordinal - 1);
 }
 
 static void each_reset(struct topic_call *self) {
     struct position_call *own = own_of(self);
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(self->topic->log), own->position);
-    if (!fence(self)) return;
-    if (!ordinal || own->batch < 0) return reset(self, ordinal_of(self, own->is_after));
+    if (!cursor_fence(self)) return;
+    if (!ordinal || own->batch < 0) return cursor_reset(self, ordinal_of(self, own->is_after));
     if (!own->batch || own->batch > UINT32_MAX || !broker_topic_splits(self->topic))
         return batch_read(own, ordinal);
-    broker_piece_search(self->topic, &own->piece, ordinal, (uint32_t)own->batch, on_piece);
+    broker_piece_search(self->topic, &own->piece, ordinal, (uint32_t)own->batch, on_piece_found);
 }
 
 static void post_reset_time(struct admin_call *call) {
@@ -279,7 +279,7 @@ static void post_skip(struct admin_call *call) {
 
 static void on_expiry(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
-    if (search->err) return refuse_unread(self, search->err);
+    if (search->err) return refuse_read_error(self, search->err);
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription || !topic_may_move(self, subscription)) return;
     broker_subscription_expire(subscription, search->from, search->ordinal);
@@ -294,7 +294,7 @@ static void caught_up_refuse(struct topic_call *self, const char *subscription) 
 }
 
 // Returns a subscription without backlog, or NULL if all have one.
-static const struct broker_subscription *caught_up(const struct broker_topic *topic) {
+static const struct broker_subscription *caught_up_find(const struct broker_topic *topic) {
     const struct broker_subscription *item = topic->subscriptions;
     while (item && (item->is_system || broker_subscription_backlog(item))) item = item->hh.next;
     return item;
@@ -311,8 +311,8 @@ static void subscriptions_expire(struct broker_topic *topic, const struct broker
 // As in Pulsar, a subscription without backlog is an error, although all others are expired.
 static void on_expiry_of_all(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
-    if (search->err) return refuse_unread(self, search->err);
-    const struct broker_subscription *idle = self->partitions ? NULL : caught_up(self->topic);
+    if (search->err) return refuse_read_error(self, search->err);
+    const struct broker_subscription *idle = self->partitions ? NULL : caught_up_find(self->topic);
     subscriptions_expire(self->topic, search);
     if (admin_is_superuser(&self->call))
         broker_topic_expire(self->topic, search->from, search->ordinal);

@@ -62,14 +62,14 @@ struct publishing {
 
 // ANSWERS
 
-static void fail(struct publishing_message *message, const char *why) {
+static void message_fail(struct publishing_message *message, const char *why) {
     field_int(message->answer, "errorCode", FAILED);
     field_text(message->answer, "errorMsg", rt_bytes_of(why));
 }
 
 static void target_fail(struct publishing *own, const char *why) {
     for (struct publishing_message *each = own->targets[own->at].messages; each; each = each->next)
-        fail(each, why);
+        message_fail(each, why);
 }
 
 static void reply(struct publishing *own) {
@@ -108,7 +108,8 @@ static void on_forwarded(struct admin_call *call, const char *refusal, struct rt
     for (struct publishing_message *each = own->targets[own->at].messages; each;
          each = each->next) {
         if (json_object_update(each->answer, json_array_get(results, i++)))
-            fail(each, refusal ? refusal : "The owner of the partition has given no result");
+            message_fail(each,
+                         refusal ? refusal : "The owner of the partition has given no result");
     }
     json_decref(answer);
     own->at++;
@@ -155,7 +156,7 @@ static void on_published(struct broker_write *write, const struct broker_write_r
     struct publishing_message *message = rt_container_of(write, struct publishing_message, write);
     struct publishing *own = message->own;
     if (result->result.status) {
-        fail(message, result->result.why);
+        message_fail(message, result->result.why);
     } else {
         json_object_clear(message->answer);
         json_object_set_new(message->answer, "messageId",
@@ -173,11 +174,11 @@ static void message_publish(struct publishing_message *message) {
     struct rt_why why = {{0}};
     rt_err err = admin_message_encode(&own->format, message->given, own->call.site->service->loop,
                                       own->call.arena, &entry, &why);
-    if (err) return fail(message, why.text[0] ? why.text : rt_err_text(err));
+    if (err) return message_fail(message, why.text[0] ? why.text : rt_err_text(err));
     enum broker_handle_status status =
         broker_writer_publish_entry(own->writer, entry, &message->write, on_published);
     if (status)
-        fail(message, broker_handle_status_text(status));
+        message_fail(message, broker_handle_status_text(status));
     else
         own->pending++;
     rt_slice_drop(&entry);
@@ -348,7 +349,7 @@ static void schema_find(struct publishing *own) {
 
 static void search_continue(struct publishing *own);
 
-static void topic_missing(struct publishing *own) {
+static void topic_missing_refuse(struct publishing *own) {
     admin_refuse(&own->call, 404, "Topic %.*s not found", (int)own->name.full.size,
                  (const char *)own->name.full.data);
 }
@@ -357,7 +358,7 @@ static void topic_missing(struct publishing *own) {
 // so that redirects cannot loop.
 static void search_end(struct publishing *own) {
     if (own->owned_count) return schema_find(own);
-    if (own->targets[0].location.kind == BROKER_LOCATION_HERE) return topic_missing(own);
+    if (own->targets[0].location.kind == BROKER_LOCATION_HERE) return topic_missing_refuse(own);
     admin_redirect_to(&own->call, &own->targets[0].location);
 }
 
@@ -411,7 +412,8 @@ static void search_begin(struct publishing *own) {
 
 // Builds the name of a partition, or of the topic itself if `partition` is -1. Returns false if the
 // name is too long.
-static bool name_make(struct publishing *own, int64_t partition, struct broker_name *name) {
+static bool partition_name_set(struct publishing *own, int64_t partition,
+                               struct broker_name *name) {
     struct rt_buf full = {0};
     broker_partition_name(&own->name, partition, &full);
     rt_err err = broker_name_parse(rt_arena_copy(own->call.arena, rt_buf_bytes(&full)), name);
@@ -432,12 +434,12 @@ static void on_partitions(struct broker_partitions_query *query, rt_err err) {
     const char *one = rt_http_param(call->http, "partition");
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, query->cause, NULL);
     int64_t first = query->partitions ? 0 : -1;
-    if (one && !partition_parse(one, &first)) return topic_missing(own);
+    if (one && !partition_parse(one, &first)) return topic_missing_refuse(own);
     own->target_count = one || !query->partitions ? 1 : query->partitions;
     own->targets = rt_arena_zero(call->arena, own->target_count, sizeof(*own->targets));
     own->owned = rt_arena_zero(call->arena, own->target_count, sizeof(*own->owned));
     for (uint32_t i = 0; i < own->target_count; i++) {
-        if (!name_make(own, first + i, &own->targets[i].name))
+        if (!partition_name_set(own, first + i, &own->targets[i].name))
             return admin_refuse(call, 412, "Topic name is not valid");
     }
     search_begin(own);
@@ -446,7 +448,7 @@ static void on_partitions(struct broker_partitions_query *query, rt_err err) {
 // THE REQUEST
 
 // Returns false after refusing the call.
-static bool messages_take(struct publishing *own) {
+static bool messages_parse(struct publishing *own) {
     struct admin_call *call = &own->call;
     const json_t *list = json_object_get(call->body, "messages"), *given;
     size_t i = 0;
@@ -465,7 +467,7 @@ static bool messages_take(struct publishing *own) {
     return true;
 }
 
-static void answers_make(struct publishing *own) {
+static void answers_init(struct publishing *own) {
     struct admin_call *call = &own->call;
     json_t *answers = json_array();  // released with the body
     for (size_t i = 0; i < own->count; i++) {
@@ -484,7 +486,7 @@ static bool name_check(struct publishing *own) {
     broker_partitions_path(&own->name, &path);
     const char *text = rt_arena_text(own->call.arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);
-    return admin_path(&own->call, "%s", text);
+    return admin_path_set(&own->call, "%s", text);
 }
 
 static void post_messages(struct admin_call *call) {
@@ -492,7 +494,7 @@ static void post_messages(struct admin_call *call) {
     struct rt_why why = {{0}};
     if (rt_json_parse_content(rt_http_body(call->http), &call->body, &why))
         return admin_refuse(call, 400, "%s", why.text);
-    if (!messages_take(own) || !admin_topic(call, &own->name)) return;
+    if (!messages_parse(own) || !admin_topic_require(call, &own->name)) return;
     if (own->name.partition >= 0)
         return admin_refuse(call, 400, "Topic name can't contain '-partition-' suffix.");
     own->sent = json_copy(call->body);
@@ -501,9 +503,9 @@ static void post_messages(struct admin_call *call) {
     const char *producer = rt_json_text_of(call->body, "producerName");
     own->format.producer_name = *producer ? producer : "RestProducer";
     own->format.version = json_is_integer(version) ? json_integer_value(version) : -1;
-    if (own->format.version < 0 && !admin_message_schema_take(call, &own->schema)) return;
+    if (own->format.version < 0 && !admin_message_schema_parse(call, &own->schema)) return;
     if (!name_check(own)) return;
-    answers_make(own);
+    answers_init(own);
     own->partitions.done = on_partitions;
     broker_resolve_partitions(call->site->service, &own->name, &own->partitions);
 }

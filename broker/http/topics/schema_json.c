@@ -21,7 +21,8 @@ static bool is_plain(const char *type) {
     return type && (strcmp(type, "BYTES") == 0 || strcmp(type, "NONE") == 0);
 }
 
-bool admin_schema_take(struct admin_call *call, const json_t *given, struct broker_schema *schema) {
+bool admin_schema_parse(struct admin_call *call, const json_t *given,
+                        struct broker_schema *schema) {
     const char *type = json_string_value(json_object_get(given, "type"));
     const json_t *text = json_object_get(given, "schema");
     json_t *properties = json_object_get(given, "properties"), *value;
@@ -49,7 +50,8 @@ bool admin_schema_take(struct admin_call *call, const json_t *given, struct brok
 // Reads a schema from a text in the body. Its definition is plain or, as Java writes a SchemaInfo,
 // in Base64. The schema borrows from the body, where the parsed value replaces the text. Returns
 // false after refusing the call.
-static bool member_take(struct admin_call *call, const char *member, struct broker_schema *schema) {
+static bool member_schema_parse(struct admin_call *call, const char *member,
+                                struct broker_schema *schema) {
     struct rt_buf plain = {0};
     struct rt_why why = {{0}};
     json_t *info = NULL;
@@ -65,7 +67,7 @@ static bool member_take(struct admin_call *call, const char *member, struct brok
         !rt_base64_decode(rt_bytes_of(definition), &plain))
         json_object_set_new(info, "schema", json_stringn((const char *)plain.data, plain.size));
     rt_buf_fini(&plain);
-    return admin_schema_take(call, info, schema);
+    return admin_schema_parse(call, info, schema);
 }
 
 static void half_write(struct rt_writer *w, struct rt_bytes definition) {
@@ -74,8 +76,8 @@ static void half_write(struct rt_writer *w, struct rt_bytes definition) {
 }
 
 // Makes `value` a KEY_VALUE schema of both, with the key in the metadata (SEPARATED).
-static void pair_make(struct rt_arena *arena, const struct broker_schema *key,
-                      struct broker_schema *value) {
+static void key_value_build(struct rt_arena *arena, const struct broker_schema *key,
+                            struct broker_schema *value) {
     struct rt_buf both = {0};
     struct rt_writer w = rt_writer_into(&both);
     struct proto_ml_property *properties = rt_arena_zero(arena, 3, sizeof(*properties));
@@ -94,13 +96,14 @@ static void pair_make(struct rt_arena *arena, const struct broker_schema *key,
     rt_buf_fini(&both);
 }
 
-bool admin_message_schema_take(struct admin_call *call, struct broker_schema *schema) {
+bool admin_message_schema_parse(struct admin_call *call, struct broker_schema *schema) {
     struct broker_schema key;
     bool has_key = *rt_json_text_of(call->body, "keySchema");
     *schema = (struct broker_schema){.type = PROTO_PULSAR_SCHEMA_STRING};
-    if (has_key && !member_take(call, "keySchema", &key)) return false;
-    if (*rt_json_text_of(call->body, "valueSchema") && !member_take(call, "valueSchema", schema))
+    if (has_key && !member_schema_parse(call, "keySchema", &key)) return false;
+    if (*rt_json_text_of(call->body, "valueSchema") &&
+        !member_schema_parse(call, "valueSchema", schema))
         return false;
-    if (has_key) pair_make(call->arena, &key, schema);
+    if (has_key) key_value_build(call->arena, &key, schema);
     return true;
 }

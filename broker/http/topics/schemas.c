@@ -69,7 +69,7 @@ static void definition_print(const struct broker_schema *schema, struct rt_buf *
 // ANSWERS
 
 // Returns false after refusing the call, if the operation has failed.
-static bool schema_call_went_well(struct schema_call *own, rt_err err) {
+static bool schema_call_ok_or_refuse(struct schema_call *own, rt_err err) {
     if (!err) return true;
     const char *why = rt_arena_text(own->topic.call.arena, rt_bytes_of(own->op.why.text));
     broker_schema_op_fini(&own->op);
@@ -93,18 +93,18 @@ static json_t *schema_json(struct admin_call *call, const struct broker_schema *
     return out;
 }
 
-static void on_one(struct broker_schema_op *op, rt_err err) {
+static void on_schema_read(struct broker_schema_op *op, rt_err err) {
     struct schema_call *own = own_of_op(op);
-    if (!schema_call_went_well(own, err)) return;
+    if (!schema_call_ok_or_refuse(own, err)) return;
     json_t *out = schema_json(&own->topic.call, &op->schemas[0]);
     broker_schema_op_fini(&own->op);
     admin_reply_json(&own->topic.call, out);
 }
 
-static void on_all(struct broker_schema_op *op, rt_err err) {
+static void on_versions(struct broker_schema_op *op, rt_err err) {
     struct schema_call *own = own_of_op(op);
     json_t *all = json_array();
-    if (err != RT_ENOTFOUND && !schema_call_went_well(own, err)) return json_decref(all);
+    if (err != RT_ENOTFOUND && !schema_call_ok_or_refuse(own, err)) return json_decref(all);
     for (size_t i = 0; !err && i < op->count; i++)
         json_array_append_new(all, schema_json(&own->topic.call, &op->schemas[i]));
     broker_schema_op_fini(&own->op);
@@ -124,7 +124,7 @@ static void refused_reply(struct schema_call *own, rt_err err) {
 static void on_changed(struct broker_schema_op *op, rt_err err) {
     struct schema_call *own = own_of_op(op);
     if (err == RT_EINVAL || err == RT_EUNSUPPORTED) return refused_reply(own, err);
-    if (!schema_call_went_well(own, err)) return;
+    if (!schema_call_ok_or_refuse(own, err)) return;
     json_int_t version = op->schemas[0].version;
     broker_schema_op_fini(&own->op);
     admin_reply_json(&own->topic.call, json_pack("{s:{s:I}}", "version", "version", version));
@@ -132,7 +132,7 @@ static void on_changed(struct broker_schema_op *op, rt_err err) {
 
 static void on_found(struct broker_schema_op *op, rt_err err) {
     struct schema_call *own = own_of_op(op);
-    if (!schema_call_went_well(own, err)) return;
+    if (!schema_call_ok_or_refuse(own, err)) return;
     json_int_t version = op->schemas[0].version;
     broker_schema_op_fini(&own->op);
     admin_reply_json(&own->topic.call, json_pack("{s:I}", "version", version));
@@ -144,7 +144,7 @@ static void on_checked(struct broker_schema_op *op, rt_err err) {
     struct admin_call *call = &own->topic.call;
     const char *why = rt_arena_text(call->arena, rt_bytes_of(op->why.text));
     const char *strategy = broker_schema_strategies[op->rule.strategy];
-    if (err != RT_EUNSUPPORTED && !schema_call_went_well(own, err)) return;
+    if (err != RT_EUNSUPPORTED && !schema_call_ok_or_refuse(own, err)) return;
     broker_schema_op_fini(&own->op);
     if (err) return admin_refuse(call, 500, "%s", why);
     const char *answer = rt_arena_print(
@@ -159,7 +159,7 @@ static void on_checked(struct broker_schema_op *op, rt_err err) {
 static bool schema_call_begin(struct schema_call *own) {
     struct admin_call *call = &own->topic.call;
     const struct broker_topics *topics = call->site->topics;
-    if (!admin_topic(call, &own->topic.name)) return false;
+    if (!admin_topic_require(call, &own->topic.name)) return false;
     own->registry = (struct broker_schemas){&topics->storage->context, &topics->options.recipe};
     struct rt_buf id = {0};
     broker_schema_id(&own->topic.name, &id);
@@ -168,7 +168,7 @@ static bool schema_call_begin(struct schema_call *own) {
     return true;
 }
 
-static void metadata_answered(struct admin_call *call, rt_err err) {
+static void on_locator_read(struct admin_call *call, rt_err err) {
     struct schema_call *own = own_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     own->locator = err ? RT_BYTES("", 0) : call->steps.record.data;
@@ -181,22 +181,22 @@ static void schema_call_run(struct schema_call *own, schema_step *run) {
     struct admin_call *call = &own->topic.call;
     if (!schema_call_begin(own)) return;
     own->run = run;
-    if (admin_path(call, "/schemas/%.*s", (int)own->id.size, (const char *)own->id.data))
-        admin_read(call, metadata_answered);
+    if (admin_path_set(call, "/schemas/%.*s", (int)own->id.size, (const char *)own->id.data))
+        admin_read(call, on_locator_read);
 }
 
 // Finds the settings of the topic, even if it is not loaded: the namespace's settings, changed by
 // the topic's own policies.
 
-static void overrides_read(struct admin_call *call, const struct broker_manage_result *result) {
+static void on_overrides_read(struct admin_call *call, const struct broker_manage_result *result) {
     struct schema_call *own = own_of(call);
     if (admin_manage_has_failed(call, result)) return;
     if (result->value) broker_topic_policies_apply(result->value, &own->settings);
     own->ruled(own, broker_schema_rule_of(&own->settings, &own->topic.name));
 }
 
-static void space_found(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                        rt_err err) {
+static void on_namespace_found(struct broker_namespace_wait *wait,
+                               const struct broker_namespace *space, rt_err err) {
     struct schema_call *own = rt_container_of(wait, struct schema_call, space);
     struct admin_call *call = &own->topic.call;
     if (err) return admin_refuse_err(call, err, "Namespace does not exist");
@@ -204,20 +204,20 @@ static void space_found(struct broker_namespace_wait *wait, const struct broker_
     struct broker_manage_request *request =
         admin_manage_namespace(call, BROKER_MANAGE_READ_POLICIES);
     request->topic = own->topic.name.full;
-    admin_manage_run(request, overrides_read);
+    admin_manage_run(request, on_overrides_read);
 }
 
-static void schema_call_rule(struct schema_call *own,
-                             void (*ruled)(struct schema_call *own,
-                                           struct broker_schema_rule rule)) {
+static void schema_call_rule_find(struct schema_call *own,
+                                  void (*ruled)(struct schema_call *own,
+                                                struct broker_schema_rule rule)) {
     own->ruled = ruled;
-    own->space.done = space_found;
+    own->space.done = on_namespace_found;
     broker_namespace_get(&own->topic.call.site->topics->spaces, own->topic.name.tenant,
                          own->topic.name.space, &own->space);
 }
 
 static bool schema_read(struct admin_call *call) {
-    return admin_body(call) && admin_schema_take(call, call->body, &own_of(call)->schema);
+    return admin_body_parse(call) && admin_schema_parse(call, call->body, &own_of(call)->schema);
 }
 
 static bool pair_read(struct admin_call *call) {
@@ -240,7 +240,7 @@ static bool pair_read(struct admin_call *call) {
 }
 
 static void version_get(struct schema_call *own) {
-    broker_schema_get(&own->registry, &own->op, own->id, own->version, on_one);
+    broker_schema_get(&own->registry, &own->op, own->id, own->version, on_schema_read);
 }
 
 static void get_schema(struct admin_call *call) {
@@ -258,7 +258,7 @@ static void get_schema(struct admin_call *call) {
 }
 
 static void versions_list(struct schema_call *own) {
-    broker_schema_list(&own->registry, &own->op, own->id, on_all);
+    broker_schema_list(&own->registry, &own->op, own->id, on_versions);
 }
 
 static void get_schemas(struct admin_call *call) {
@@ -295,26 +295,26 @@ static void get_metadata(struct admin_call *call) {
 // DELETING. Like Pulsar, this succeeds if there is no schema: scripts delete the topic first, which
 // deletes its schema, too.
 
-static void none_deleted(struct admin_call *call, rt_err err) {
-    err = admin_space_err(call, err);
+static void none_deleted_reply(struct admin_call *call, rt_err err) {
+    err = admin_namespace_err(call, err);
     if (err) return admin_refuse_err(call, err, "Namespace does not exist");
     admin_reply_json(call, json_pack("{s:i}", "version", -1));
 }
 
-static void space_check(struct schema_call *own) {
+static void namespace_check(struct schema_call *own) {
     struct admin_call *call = &own->topic.call;
-    if (admin_space_path(call)) admin_read(call, none_deleted);
+    if (admin_namespace_path_set(call)) admin_read(call, none_deleted_reply);
 }
 
 static void on_deleted(struct broker_schema_op *op, rt_err err) {
     if (err != RT_ENOTFOUND) return on_found(op, err);
     broker_schema_op_fini(op);
-    space_check(own_of_op(op));
+    namespace_check(own_of_op(op));
 }
 
 static void on_erased(struct broker_schema_erasing *op, rt_err err) {
     struct schema_call *own = rt_container_of(op, struct schema_call, erasing);
-    if (err == RT_ENOTFOUND) return space_check(own);
+    if (err == RT_ENOTFOUND) return namespace_check(own);
     if (err) return admin_refuse_err(&own->topic.call, err, "Schema not found");
     admin_reply_json(&own->topic.call, json_pack("{s:i}", "version", -1));
 }
@@ -331,35 +331,35 @@ static void all_delete(struct schema_call *own) {
 static void delete_schema(struct admin_call *call) {
     struct broker_name name;
     bool is_forced = admin_query_is_true(call, "force", false);
-    if (admin_topic_of(call, &name) && broker_name_is_staging(&name))
+    if (admin_topic_parse(call, &name) && broker_name_is_staging(&name))
         return admin_refuse(call, 412, "Half messages have the schema of the topic they are for");
     schema_call_run(own_of(call), is_forced ? all_erase : all_delete);
 }
 
 // Clients of the admin API may add schemas even where producers may not.
-static void put_ruled(struct schema_call *own, struct broker_schema_rule rule) {
+static void put_with_rule(struct schema_call *own, struct broker_schema_rule rule) {
     rule.updates = true;
     broker_schema_put(&own->registry, &own->op, own->id, &own->schema, rule, on_changed);
 }
 
-static void put(struct schema_call *own) {
-    schema_call_rule(own, put_ruled);
+static void schema_put(struct schema_call *own) {
+    schema_call_rule_find(own, put_with_rule);
 }
 
 static void post_schema(struct admin_call *call) {
-    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), put);
+    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), schema_put);
 }
 
-static void test_ruled(struct schema_call *own, struct broker_schema_rule rule) {
+static void test_with_rule(struct schema_call *own, struct broker_schema_rule rule) {
     broker_schema_test(&own->registry, &own->op, own->id, &own->schema, rule, on_checked);
 }
 
-static void test(struct schema_call *own) {
-    schema_call_rule(own, test_ruled);
+static void schema_test(struct schema_call *own) {
+    schema_call_rule_find(own, test_with_rule);
 }
 
 static void post_compatibility(struct admin_call *call) {
-    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), test);
+    if (schema_read(call) && pair_read(call)) schema_call_run(own_of(call), schema_test);
 }
 
 static void version_find(struct schema_call *own) {

@@ -24,17 +24,17 @@ static struct subscription_call *own_of(struct topic_call *self) {
 
 // Records the change and replies, so that the settings of a replicated subscription are copied to
 // other clusters.
-static void noted_reply(struct topic_call *self, bool is_explicit) {
+static void change_record_reply(struct topic_call *self, bool is_explicit) {
     struct admin_call *call = &self->call;
     const struct rt_bytes subscription = admin_subscription(call);
     struct broker_name topic;
-    if (admin_topic_of(call, &topic))
+    if (admin_topic_parse(call, &topic))
         broker_topic_note(call->site->service, &topic, &subscription, is_explicit);
     admin_reply_empty(call);
 }
 
 static void change_reply(struct topic_call *self) {
-    noted_reply(self, false);
+    change_record_reply(self, false);
 }
 
 // LISTING the subscriptions of all partitions
@@ -77,9 +77,9 @@ static void get_subscriptions(struct admin_call *call) {
 
 // Parses the body, with a size limit, because properties are written with each record of the
 // cursor, in each partition.
-static bool properties_body(struct admin_call *call) {
+static bool properties_body_parse(struct admin_call *call) {
     enum { BODY_MAX = 64 << 10 };
-    if (rt_http_body(call->http).size <= BODY_MAX) return admin_body(call);
+    if (rt_http_body(call->http).size <= BODY_MAX) return admin_body_parse(call);
     admin_refuse(call, 413, "The properties of a subscription may have at most 64 KiB");
     return false;
 }
@@ -87,7 +87,8 @@ static bool properties_body(struct admin_call *call) {
 static bool settings_are_valid(struct admin_call *call, json_t *properties) {
     struct rt_why why = {{0}};
     struct broker_name topic;
-    if (!admin_topic(call, &topic) || !admin_properties_take(call, properties)) return false;
+    if (!admin_topic_require(call, &topic) || !admin_properties_parse(call, properties))
+        return false;
     if (!broker_queue_properties_check(&topic, properties, BROKER_QUEUE_OF_SUBSCRIPTIONS, &why))
         return true;
     admin_refuse(call, 412, "%s", why.text);
@@ -148,7 +149,7 @@ static void on_made(struct broker_wait *wait, rt_err err) {
     topic_cursor_store(self, wait->subscription, made_next);
 }
 
-static void each_make(struct topic_call *self) {
+static void each_create(struct topic_call *self) {
     const struct subscription_call *own = own_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     struct rt_bytes name = admin_subscription(&self->call);
@@ -172,13 +173,13 @@ static void each_make(struct topic_call *self) {
     broker_topic_subscribe(self->topic, name, done, &self->wait);
 }
 
-static void made_merge(struct topic_call *self, json_t *answer) {
+static void created_merge(struct topic_call *self, json_t *answer) {
     (void)answer;
     own_of(self)->has_made = true;
 }
 
 // The request succeeds if at least one partition did not have the subscription yet.
-static void made(struct topic_call *self) {
+static void created_reply(struct topic_call *self) {
     if (own_of(self)->has_made)
         change_reply(self);
     else
@@ -189,7 +190,7 @@ static void put_subscription(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     struct subscription_call *own = own_of(self);
     own->start = (struct proto_ml_position){INT64_MAX, INT64_MAX};
-    if (!properties_body(call)) return;
+    if (!properties_body_parse(call)) return;
     if (!settings_are_valid(call, json_object_get(call->body, "properties"))) return;
     bool says_where =
         call->body && (!json_is_object(call->body) || json_object_get(call->body, "ledgerId"));
@@ -199,9 +200,9 @@ static void put_subscription(struct admin_call *call) {
     if (!broker_subscription_is_valid(admin_subscription(&self->call)))
         return admin_refuse(call, 412, "Subscription name is not valid");
     self->creates = true;  // only if the namespace allows it
-    self->merge = made_merge;
+    self->merge = created_merge;
     self->needless = "Subscription already exists";
-    topic_run(call, TOPIC_EVERY, each_make, made);
+    topic_run(call, TOPIC_EVERY, each_create, created_reply);
 }
 
 // DELETING
@@ -233,7 +234,7 @@ static void removed_collect(struct topic_call *self, struct topic_call *branch) 
     own_of(self)->has_missed |= own_of(branch)->has_missed;
 }
 
-static void removed(struct topic_call *self) {
+static void removed_reply(struct topic_call *self) {
     const struct rt_bytes name = admin_subscription(&self->call), topic = self->name.full;
     if (own_of(self)->has_removed || !own_of(self)->has_missed) return change_reply(self);
     admin_refuse(&self->call, 404, "Subscription %.*s not found for topic %.*s", (int)name.size,
@@ -243,7 +244,7 @@ static void removed(struct topic_call *self) {
 static void delete_subscription(struct admin_call *call) {
     topic_call_of(call)->merge = removed_merge;
     topic_call_of(call)->collect = removed_collect;
-    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, removed);
+    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, removed_reply);
 }
 
 // PROPERTIES
@@ -262,11 +263,11 @@ static void each_set_properties(struct topic_call *self) {
 }
 
 static void properties_changed(struct topic_call *self) {
-    noted_reply(self, true);
+    change_record_reply(self, true);
 }
 
 static void put_properties(struct admin_call *call) {
-    if (properties_body(call) && settings_are_valid(call, call->body))
+    if (properties_body_parse(call) && settings_are_valid(call, call->body))
         topic_run(call, TOPIC_EVERY, each_set_properties, properties_changed);
 }
 
@@ -306,7 +307,7 @@ static const struct rt_bytes replicated_number = RT_BYTES_LITERAL(REPLICATION_SU
 // Returns whether the subscription is replicated. A Kafka group is replicated automatically if its
 // topic is.
 static bool is_replicated(const struct broker_subscription *subscription) {
-    return replication_position_travels(subscription) &&
+    return replication_position_is_replicated(subscription) &&
            !(subscription->cursor &&
              replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE) &&
            (subscription->topic->settings.replicates || !replication_is_group(subscription));
@@ -350,7 +351,7 @@ static void each_set_replicated(struct topic_call *self) {
 }
 
 static void set_replicated(struct admin_call *call) {
-    if (!admin_body(call)) return;
+    if (!admin_body_parse(call)) return;
     if (!json_is_boolean(call->body))
         return admin_refuse(call, 400, "The body must be true or false");
     topic_run(call, TOPIC_EVERY, each_set_replicated, change_reply);

@@ -16,8 +16,8 @@
 
 // NAMES AND PATHS
 
-bool topic_named(struct topic_call *self) {
-    return admin_domain_is_known(&self->call) && admin_topic(&self->call, &self->name);
+bool topic_name_parse(struct topic_call *self) {
+    return admin_domain_is_known(&self->call) && admin_topic_require(&self->call, &self->name);
 }
 
 bool topic_may_be_emptied(struct topic_call *self) {
@@ -26,14 +26,14 @@ bool topic_may_be_emptied(struct topic_call *self) {
     return false;
 }
 
-bool topic_partitions_path(struct topic_call *self) {
+bool topic_partitions_path_set(struct topic_call *self) {
     struct admin_call *call = &self->call;
     struct rt_buf local = {0};
     broker_name_encode(self->name.local, &local);
     bool is_valid =
-        admin_path(call, "/admin/partitioned-topics/%s/%s/%s/%.*s", admin_param(call, "tenant"),
-                   admin_param(call, "namespace"), admin_param(call, "domain"), (int)local.size,
-                   (const char *)local.data);
+        admin_path_set(call, "/admin/partitioned-topics/%s/%s/%s/%.*s", admin_param(call, "tenant"),
+                       admin_param(call, "namespace"), admin_param(call, "domain"), (int)local.size,
+                       (const char *)local.data);
     rt_buf_fini(&local);
     return is_valid;
 }
@@ -58,7 +58,7 @@ struct broker_subscription *topic_cursor(struct topic_call *self) {
 
 bool topic_may_move(struct topic_call *self, const struct broker_subscription *subscription) {
     const struct rt_bytes name = rt_bytes_of(subscription->name);
-    const char *why = broker_compaction_protects(subscription);
+    const char *why = broker_compaction_refusal_reason(subscription);
     if (broker_label_is_hold(name))
         why = "The broker moves this subscription itself; only a superuser may delete it";
     else if (broker_label_is_own(name) && !admin_is_superuser(&self->call))
@@ -95,11 +95,11 @@ void topic_reply_result(struct topic_call *self) {
     admin_reply_json(&self->call, json_incref(self->call.result));
 }
 
-static void load(struct topic_call *self);
+static void partition_load(struct topic_call *self);
 
 // Continues in a later turn, since very many topics may be missing.
 static void on_skipped(struct rt_task *task) {
-    load(topic_call_of(rt_container_of(task, struct admin_call, travel)));
+    partition_load(topic_call_of(rt_container_of(task, struct admin_call, travel)));
 }
 
 static void topic_skip(struct topic_call *self) {
@@ -111,21 +111,22 @@ static void topic_skip(struct topic_call *self) {
 
 static void on_closed(struct broker_ending *ending, rt_err err) {
     (void)err;  // the topic is loaded again
-    load(rt_container_of(ending, struct topic_call, ending));
+    partition_load(rt_container_of(ending, struct topic_call, ending));
 }
 
 // Explains why a missing topic was not created: its namespace is missing, or does not allow it.
-static void space_asked(struct admin_call *call, rt_err err) {
+static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Namespace not found");
     admin_refuse(call, 412, "Topic does not exist and cannot be auto-created");
 }
 
-static void not_created(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, space_asked);
+static void not_created_explain(struct admin_call *call) {
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }
 
 static void load_failed(struct topic_call *self, rt_err err) {
-    if (err == RT_ENOTFOUND && self->creates) return admin_visit(&self->call, 0, not_created);
+    if (err == RT_ENOTFOUND && self->creates)
+        return admin_visit(&self->call, 0, not_created_explain);
     int status = broker_manage_status(broker_manage_error_of_load(err));
     if (err == RT_ENOTFOUND)
         topic_refuse(self, status, "Topic %.*s not found", (int)self->name.full.size,
@@ -154,7 +155,7 @@ static void ownership_confirm(struct topic_call *self) {
 
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
-    if (err == RT_EAGAIN) return load(self);  // it was being closed
+    if (err == RT_EAGAIN) return partition_load(self);  // it was being closed
     if (err == RT_ENOTFOUND && self->partitions) return topic_next(self);
     if (err) return load_failed(self, err);
     self->topic = wait->topic;
@@ -178,16 +179,16 @@ static void all_done(struct admin_call *call) {
     admin_reply_empty(call);
 }
 
-static void on_answer(struct admin_call *call, rt_err err) {
+static void on_metadata_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    load(topic_call_of(call));
+    partition_load(topic_call_of(call));
 }
 
 // Reads a record only to find out whether the metadata service answers.
-static void metadata_ask(struct admin_call *call) {
+static void metadata_read(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     self->is_first = false;
-    if (topic_partitions_path(self)) admin_read(call, on_answer);
+    if (topic_partitions_path_set(self)) admin_read(call, on_metadata_read);
 }
 
 static void topic_load(struct admin_call *call) {
@@ -195,7 +196,7 @@ static void topic_load(struct admin_call *call) {
     struct broker_topics *topics = call->site->topics;
     struct broker_topic *topic = broker_topic_find(topics, self->next.full);
     bool is_ready = topic && topic->state == BROKER_TOPIC_READY;
-    if (!is_ready && self->is_first) return admin_visit(call, 0, metadata_ask);
+    if (!is_ready && self->is_first) return admin_visit(call, 0, metadata_read);
     if (topic && topic->state == BROKER_TOPIC_CLOSING) {
         self->ending.done = on_closed;
         return broker_topic_end(topic, &self->ending, false);
@@ -224,7 +225,7 @@ static void on_log_version(struct admin_call *call, rt_err err) {
 static void log_version_read(struct admin_call *call) {
     struct rt_buf name = {0};
     broker_name_managed(&topic_call_of(call)->next, &name);
-    if (admin_path(call, "/managed-ledgers/%.*s", (int)name.size, (const char *)name.data))
+    if (admin_path_set(call, "/managed-ledgers/%.*s", (int)name.size, (const char *)name.data))
         admin_read(call, on_log_version);
     rt_buf_fini(&name);
 }
@@ -273,7 +274,7 @@ static const char *partition_target(struct topic_call *self, uint32_t partition,
                           partition, rest);
 }
 
-static void part_forward(struct admin_call *call) {
+static void partition_forward(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     struct rt_bytes topic = admin_raw_param(call, "topic");
     const char *query = self->peer_query ? self->peer_query : rt_http_query_text(call->http);
@@ -286,30 +287,30 @@ static void part_forward(struct admin_call *call) {
     admin_forward(call, &self->forward, self->web_url, rt_http_method(call->http), target);
 }
 
-static void elsewhere(struct admin_call *call) {
+static void on_owner_elsewhere(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     // Requests about a namespace are forwarded for whole bundles instead.
     if (self->names) return topic_next(self);
     if (!self->partitions) return admin_search_redirect(call, &self->search);
     self->web_url =
         rt_arena_text(call->arena, rt_bytes_of(admin_forward_url(call, &self->search.ask.urls)));
-    admin_visit(call, 0, part_forward);
+    admin_visit(call, 0, partition_forward);
 }
 
-static void load(struct topic_call *self) {
+static void partition_load(struct topic_call *self) {
     while (self->is_done && self->at < self->partitions && self->is_done[self->at]) self->at++;
     if (self->at >= (self->partitions || self->names ? self->partitions : 1))
         return admin_visit(&self->call, 0, all_done);
     if (!topic_partition_name(self, &self->next))
         return topic_refuse(self, 412, "Topic name is not valid");
     if (!broker_owner_matters(&self->next)) return own_topic_enter(&self->call);
-    self->search = (struct admin_search){.here = own_topic_enter, .elsewhere = elsewhere};
-    broker_ask_topic(&self->search.ask, &self->next);
+    self->search = (struct admin_search){.here = own_topic_enter, .elsewhere = on_owner_elsewhere};
+    broker_ask_set_topic(&self->search.ask, &self->next);
     // This broker takes ownership of free bundles.
     self->search.ask.is_authoritative = self->names != NULL;
     bool is_known = broker_owners_have(self->call.site->owners, self->call.site->topics->loop,
                                        &self->search.ask);
-    if (!is_known && self->is_first) return admin_visit(&self->call, 0, metadata_ask);
+    if (!is_known && self->is_first) return admin_visit(&self->call, 0, metadata_read);
     admin_search(&self->call, &self->search);
 }
 
@@ -317,7 +318,7 @@ void topic_next(struct topic_call *self) {
     topic_release(self);
     if (self->branch) return admin_reply_empty(&self->call);
     self->at++;
-    load(self);
+    partition_load(self);
 }
 
 void topic_next_with(struct topic_call *self, json_t *answer) {
@@ -331,7 +332,7 @@ void topic_next_with(struct topic_call *self, json_t *answer) {
 
 static void on_ended(struct broker_ending *ending, rt_err err) {
     struct topic_call *self = rt_container_of(ending, struct topic_call, ending);
-    if (err == RT_EAGAIN) return load(self);  // another operation has closed it
+    if (err == RT_EAGAIN) return partition_load(self);  // another operation has closed it
     if (err)
         return topic_refuse(self, broker_manage_status(bulk_end_error(err)),
                             "Failed to close the topic: %s", rt_err_text(err));
@@ -382,7 +383,7 @@ void topic_end(struct topic_call *self, bool deletes) {
 // STARTING
 
 static void branches_run(struct admin_call *call) {
-    topic_branches_run(topic_call_of(call), load, all_done);
+    topic_branches_run(topic_call_of(call), partition_load, all_done);
 }
 
 void topic_run_partitions(struct topic_call *self, topic_step *each, topic_step *last) {
@@ -391,7 +392,7 @@ void topic_run_partitions(struct topic_call *self, topic_step *each, topic_step 
     self->at = 0;
     if (!self->name.is_persistent && !(self->scope & TOPIC_NON_PERSISTENT))
         return topic_refuse(self, 405, "This is not allowed on a non-persistent topic");
-    if (!self->partitions || (self->scope & TOPIC_IN_TURN)) return load(self);
+    if (!self->partitions || (self->scope & TOPIC_IN_TURN)) return partition_load(self);
     admin_visit(&self->call, 0, branches_run);
 }
 
@@ -443,7 +444,7 @@ void topic_unload_partitions(struct topic_call *self, topic_step *next) {
     end_many(self, names, self->partitions, false, next);
 }
 
-bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partitions) {
+bool topic_partitions_parse(struct admin_call *call, rt_err err, uint32_t *partitions) {
     *partitions = 0;
     if (err == RT_ENOTFOUND) return true;
     if (err) admin_refuse_err(call, err, NULL);
@@ -462,7 +463,7 @@ bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partit
 
 static void on_partitions(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
-    if (!topic_partitions_take(call, err, &self->partitions)) return;
+    if (!topic_partitions_parse(call, err, &self->partitions)) return;
     if (self->partitions && (self->scope & TOPIC_ONE))
         return admin_refuse(call, 405,
                             "This is not allowed on a partitioned topic: name a partition of it");
@@ -471,13 +472,13 @@ static void on_partitions(struct admin_call *call, rt_err err) {
 
 void topic_run(struct admin_call *call, unsigned scope, topic_step *each, topic_step *last) {
     struct topic_call *self = topic_call_of(call);
-    if (!topic_named(self)) return;
+    if (!topic_name_parse(self)) return;
     self->scope = scope;
     self->each = each;
     self->last = last;
     self->is_first = !(scope & (TOPIC_ONE | TOPIC_EVERY));
     if (self->is_first) return topic_run_partitions(self, each, last);
-    if (topic_partitions_path(self)) admin_read(call, on_partitions);
+    if (topic_partitions_path_set(self)) admin_read(call, on_partitions);
 }
 
 // MESSAGE IDS

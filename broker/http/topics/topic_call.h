@@ -101,7 +101,7 @@ void topic_reply_result(struct topic_call *self);  // a last step: answers with 
 void topic_reply(struct topic_call *self, int status, const char *type, struct rt_bytes body);
 
 // Sets only `name`. Returns false after refusing the call.
-bool topic_named(struct topic_call *self);
+bool topic_name_parse(struct topic_call *self);
 // Checks that the client may empty the topic. System topics hold what only superusers may change,
 // such as the resource groups of topics. Returns false after refusing the call.
 bool topic_may_be_emptied(struct topic_call *self);
@@ -120,10 +120,10 @@ void topic_delete_many(struct topic_call *self, const struct broker_name *names,
 // Closes in parallel the partitions that this broker owns. `next` has to call topic_run_partitions.
 void topic_unload_partitions(struct topic_call *self, topic_step *next);
 // Sets the path of the record of the partitioned topic. Returns false after refusing the call.
-bool topic_partitions_path(struct topic_call *self);
+bool topic_partitions_path_set(struct topic_call *self);
 // Takes the number of partitions from a read of such a record that has ended with `err`; 0 if there
 // is no record. Returns false after refusing the call.
-bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partitions);
+bool topic_partitions_parse(struct admin_call *call, rt_err err, uint32_t *partitions);
 
 // Returns the current topic's subscription that the path names. Returns NULL after refusing the
 // call with 404 or, if the topic was closed meanwhile, with 503.

@@ -6,8 +6,8 @@
 #include "broker/service/manage/policy_rules.h"
 
 // Returns NULL after refusing the call.
-static struct broker_manage_request *request_of(struct admin_call *call,
-                                                enum broker_manage_action action) {
+static struct broker_manage_request *request_build(struct admin_call *call,
+                                                   enum broker_manage_action action) {
     struct broker_manage_request *request = admin_manage_topic(call, action);
     if (!request) return NULL;
     request->policy = rt_http_param(call->http, "policy");
@@ -22,7 +22,7 @@ static struct broker_manage_request *request_of(struct admin_call *call,
 }
 
 static void get_policy(struct admin_call *call) {
-    struct broker_manage_request *request = request_of(call, BROKER_MANAGE_GET_POLICY);
+    struct broker_manage_request *request = request_build(call, BROKER_MANAGE_GET_POLICY);
     if (request) admin_manage_run(request, admin_manage_reply);
 }
 
@@ -38,19 +38,19 @@ static json_t *value_given(struct admin_call *call, const char *policy) {
 static void set_policy(struct admin_call *call) {
     unsigned verb =
         strcmp(call->route->method, "PUT") == 0 ? BROKER_POLICY_PUT : BROKER_POLICY_POST;
-    struct broker_manage_request *request = request_of(call, BROKER_MANAGE_SET_POLICY);
+    struct broker_manage_request *request = request_build(call, BROKER_MANAGE_SET_POLICY);
     if (!request) return;
     const struct broker_policy *policy =
         broker_topic_policy_find(request->policy, request->subscription != NULL);
     if (policy && !(policy->topic.methods & verb))
         return admin_refuse(call, 405, "This is not allowed here");
-    if (!admin_manage_body(request)) return;
+    if (!admin_manage_body_parse(request)) return;
     request->value = value_given(call, request->policy);
     admin_manage_run(request, admin_manage_reply);
 }
 
 static void delete_policy(struct admin_call *call) {
-    struct broker_manage_request *request = request_of(call, BROKER_MANAGE_REMOVE_POLICY);
+    struct broker_manage_request *request = request_build(call, BROKER_MANAGE_REMOVE_POLICY);
     if (request) admin_manage_run(request, admin_manage_reply);
 }
 

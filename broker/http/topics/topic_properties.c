@@ -11,7 +11,8 @@ static void get_properties(struct admin_call *call) {
 // Adds the properties in the body or, without a body, removes the one named by ?key=.
 static void set_properties(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_SET_PROPERTIES);
-    if (!request || !admin_manage_body(request) || !admin_properties_take(call, call->body)) return;
+    if (!request || !admin_manage_body_parse(request) || !admin_properties_parse(call, call->body))
+        return;
     if (!call->body) request->action = BROKER_MANAGE_REMOVE_PROPERTY;
     request->value = json_incref(call->body);
     request->key = admin_query(call, "key");

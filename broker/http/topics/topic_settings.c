@@ -42,7 +42,7 @@ static void worker_fail(struct worker *worker, const char *why) {
 
 // ONE TOPIC
 
-static void staging_note(json_t *row, const struct broker_name *name) {
+static void staging_target_add(json_t *row, const struct broker_name *name) {
     struct rt_buf full = {0};
     struct broker_name target;
     if (broker_name_holds_delays(name)) broker_delays_target(name, &full);
@@ -76,7 +76,7 @@ static json_t *row_of(const struct worker *worker, const struct broker_topic_rec
     if (nonce.size)
         json_object_set_new(row, "protocol", json_string(is_of_rocketmq ? "rocketmq" : "kafka"));
     if (broker_half_role_of(worker->name, NULL) != BROKER_HALF_NONE)
-        staging_note(row, worker->name);
+        staging_target_add(row, worker->name);
     return row;
 }
 
@@ -170,8 +170,8 @@ static void policies_await(struct listing *self) {
     topic_policies_get(site->topics->policies, site->service->loop, self->names, &self->policies);
 }
 
-static void on_wholes(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
-                      size_t count) {
+static void on_topics_listed(struct broker_wholes_query *query, rt_err err,
+                             const struct rt_bytes *locals, size_t count) {
     struct listing *self = rt_container_of(query, struct listing, wholes);
     struct admin_call *call = self->call;
     const char *after = admin_query(call, "after");
@@ -198,16 +198,16 @@ static void on_wholes(struct broker_wholes_query *query, rt_err err, const struc
     policies_await(self);
 }
 
-static void on_space(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_space(call, err);
+static void on_namespace_read(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_namespace(call, err);
     struct listing *self = rt_arena_zero(call->arena, 1, sizeof(*self));
     self->call = call;
     self->space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                  admin_param(call, "namespace"));
-    self->wholes.done = on_wholes;
-    broker_survey_wholes(call->site->service, self->space, &self->wholes);
+    self->wholes.done = on_topics_listed;
+    broker_survey_topic_names(call->site->service, self->space, &self->wholes);
 }
 
 void admin_list_topic_settings(struct admin_call *call) {
-    if (admin_space_path(call)) admin_read(call, on_space);
+    if (admin_namespace_path_set(call)) admin_read(call, on_namespace_read);
 }

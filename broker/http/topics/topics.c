@@ -18,16 +18,16 @@ static void names_reply(struct admin_call *call, const struct broker_manage_resu
     if (bundle && *bundle && !broker_range_parse(bundle, &range))
         return admin_refuse(call, 412, "Invalid bundle range");
     if (result->name_count && !admin_rules_are_known(call, rt_bytes_of(result->names[0]))) return;
-    json_t *list = json_array();
+    json_t *topics_list = json_array();
     for (size_t i = 0; i < result->name_count; i++) {
         const struct rt_bytes name = rt_bytes_of(result->names[i]);
         if (broker_range_has(&range, name) && !admin_is_denied(call, BROKER_LOOKUP, name))
-            json_array_append_new(list, json_string(result->names[i]));
+            json_array_append_new(topics_list, json_string(result->names[i]));
     }
-    admin_reply_json(call, list);
+    admin_reply_json(call, topics_list);
 }
 
-static void list(struct admin_call *call, enum broker_manage_action action) {
+static void topics_list(struct admin_call *call, enum broker_manage_action action) {
     if (!admin_domain_is_known(call)) return;
     struct broker_manage_request *request = admin_manage_namespace(call, action);
     request->lists_non_persistent = strcmp(admin_param(call, "domain"), "non-persistent") == 0;
@@ -36,16 +36,17 @@ static void list(struct admin_call *call, enum broker_manage_action action) {
 }
 
 static void get_topics(struct admin_call *call) {
-    list(call, BROKER_MANAGE_LIST);
+    topics_list(call, BROKER_MANAGE_LIST);
 }
 
 static void get_partitioned(struct admin_call *call) {
-    list(call, BROKER_MANAGE_LIST_PARTITIONED);
+    topics_list(call, BROKER_MANAGE_LIST_PARTITIONED);
 }
 
 static void put_topic(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_CREATE);
-    if (!request || !admin_manage_body(request) || !admin_properties_take(call, call->body)) return;
+    if (!request || !admin_manage_body_parse(request) || !admin_properties_parse(call, call->body))
+        return;
     request->value = json_incref(call->body);
     request->is_local = admin_query_is_true(call, "createLocalTopicOnly", false);
     request->key = admin_query(call, "copyOf");
@@ -86,7 +87,7 @@ static void others_unload(struct topic_call *self) {
     topic_run_partitions(self, each_unload, NULL);
 }
 
-static void unload_read(struct admin_call *call, rt_err err) {
+static void on_unload_record(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     struct broker_partitions whole = {0};
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -99,9 +100,9 @@ static void unload_read(struct admin_call *call, rt_err err) {
 
 static void put_unload(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
-    if (!topic_named(self) || coordinator_unload(self)) return;
+    if (!topic_name_parse(self) || coordinator_unload(self)) return;
     self->scope = TOPIC_NON_PERSISTENT;
-    if (topic_partitions_path(self)) admin_read(call, unload_read);
+    if (topic_partitions_path_set(self)) admin_read(call, on_unload_record);
 }
 
 // TERMINATING: nothing can be published any more, ever
@@ -190,7 +191,7 @@ static void each_truncate(struct topic_call *self) {
 
 static void delete_data(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
-    if (topic_named(self) && topic_may_be_emptied(self))
+    if (topic_name_parse(self) && topic_may_be_emptied(self))
         topic_run(call, TOPIC_EVERY, each_truncate, NULL);
 }
 

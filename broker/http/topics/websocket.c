@@ -40,7 +40,7 @@ static void serve(struct admin_call *call, struct broker_websocket_target *targe
 static void serve_topic(struct admin_call *call, enum broker_websocket_kind kind) {
     struct broker_name topic;
     struct broker_websocket_target target = {.kind = kind};
-    if (!admin_topic(call, &topic)) return;
+    if (!admin_topic_require(call, &topic)) return;
     target.topic = rt_arena_text(call->arena, topic.full);
     if (kind == BROKER_WEBSOCKET_CONSUMER)
         target.subscription = rt_arena_text(call->arena, admin_subscription(call));

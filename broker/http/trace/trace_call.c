@@ -192,7 +192,7 @@ static bool has_used_budget(struct trace_call *own) {
 }
 
 // Sets the number of the current partition so that the right one follows, or none.
-static void partition_choose(struct trace_call *own) {
+static void next_partition_choose(struct trace_call *own) {
     struct topic_call *self = &own->topic;
     const json_t *result = result_of(own), *messages = messages_of(own);
     const json_t *latest = json_array_get(messages, json_array_size(messages) - 1);
@@ -209,7 +209,7 @@ static void partition_choose(struct trace_call *own) {
 }
 
 static void partition_end(struct trace_call *own) {
-    partition_choose(own);
+    next_partition_choose(own);
     topic_next(&own->topic);
 }
 
@@ -224,7 +224,7 @@ static void answer_merge(struct topic_call *self, json_t *answer) {
         json_object_set(result, "next", json_object_get(answer, "next"));
     if (*rt_json_text_of(answer, "error"))
         json_object_set(result, "error", json_object_get(answer, "error"));
-    partition_choose(own);
+    next_partition_choose(own);
 }
 
 // An id names one message, so the guesses of the other partitions are removed.
@@ -339,7 +339,7 @@ static void key_find(struct trace_call *own) {
 
 // Adds a note if the entry is the first piece of a split batch: older Go producers print ids
 // without the index, and so one id for all messages of a batch.
-static void first_piece_note(struct trace_call *own, const struct managed_entry *entry) {
+static void first_piece_note_add(struct trace_call *own, const struct managed_entry *entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(rt_slice_bytes(entry->payload), &parts)) return;
     struct broker_piece_mark mark = broker_piece_mark_find(parts.metadata);
@@ -351,13 +351,13 @@ static void first_piece_note(struct trace_call *own, const struct managed_entry 
                             mark.count));
 }
 
-static void entry_use(struct trace_call *own, const struct managed_entry *entry) {
+static void entry_messages_add(struct trace_call *own, const struct managed_entry *entry) {
     struct broker_entry_messages messages = {0};
     bool is_read = !broker_entry_messages_read(&messages, rt_slice_bytes(entry->payload));
     int32_t index = is_read && messages.batch_size ? own->id.index : -1;
     if (index < 0 || (uint32_t)index < messages.batch_size)
         stored_message_add(own, entry, is_read ? &messages : NULL, index);
-    if (own->id.index < 0 && !own->has_found_piece) first_piece_note(own, entry);
+    if (own->id.index < 0 && !own->has_found_piece) first_piece_note_add(own, entry);
     broker_entry_messages_fini(&messages);
 }
 
@@ -369,7 +369,7 @@ static void on_entry(struct managed_lookup *lookup, const struct managed_answer 
     const rt_err err = answer->err;
     const struct broker_topic *topic = own->topic.topic;
     bool is_ready = topic->state == BROKER_TOPIC_READY;
-    if (is_ready && !err) entry_use(own, answer->entry);
+    if (is_ready && !err) entry_messages_add(own, answer->entry);
     if (is_ready && err && !managed_ledger_kept_ordinal(topic->log, own->id.position))
         return id_find(own);
     if (err || !is_ready) error_set(own, err);
@@ -383,7 +383,7 @@ static void entry_read(struct trace_call *own, uint64_t ordinal) {
     managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_entry);
 }
 
-static void on_piece(struct broker_piece_search *search, rt_err err) {
+static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     struct trace_call *own = rt_container_of(search, struct trace_call, piece_search);
     const struct broker_topic *topic = own->topic.topic;
     if (err || topic->state != BROKER_TOPIC_READY) {
@@ -415,7 +415,7 @@ static void id_find(struct trace_call *own) {
     // The index 0 names the entry itself: a Go consumer prints it for each piece.
     if (ordinal && id->index > 0)
         return broker_piece_search(topic, &own->piece_search, ordinal, (uint32_t)id->index,
-                                   on_piece);
+                                   on_piece_found);
     if (ordinal) return entry_read(own, ordinal);
     if (!may_have_dropped(topic->log, id->position) ||
         (id->partition >= 0 && topic->name.partition >= 0 &&

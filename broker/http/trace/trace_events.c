@@ -111,7 +111,7 @@ static json_t *event_json(const struct trace_event *event) {
 }
 
 // Whether the subscription's latest event says that it is done with the entry.
-static bool is_done(const json_t *events, struct rt_bytes subscription) {
+static bool has_final_event(const json_t *events, struct rt_bytes subscription) {
     for (size_t i = json_array_size(events); i--;) {
         const json_t *event = json_array_get(events, i);
         if (!rt_bytes_equal(rt_bytes_of(rt_json_text_of(event, "subscription")), subscription))
@@ -133,7 +133,7 @@ void trace_history_add(json_t *history, const struct trace_event *event, const c
     // include entries that were acknowledged before, and dispatch reports an entry as skipped after
     // a feature has given the reason.
     if (meanings[event->kind].is_final && event->kind != TRACE_EVENT_MOVED &&
-        is_done(events, subscription))
+        has_final_event(events, subscription))
         return;
     if (json_array_size(events) == EVENTS_MAX) {
         json_array_remove(events, FIRST_EVENTS);

@@ -141,7 +141,7 @@ static bool is_never_delivered(struct view *view) {
         return state_set(view, "forOther",
                          "a dead letter that was sent back to another subscription");
     if (facts->has_txn)
-        (void)broker_txn_on_topic(view->subscription->topic, &facts->txn, &first, &is_aborted);
+        (void)broker_txn_is_on_topic(view->subscription->topic, &facts->txn, &first, &is_aborted);
     return is_aborted && state_set(view, "aborted", "never delivered: transaction %s was aborted",
                                    transaction_set(view, facts->txn));
 }

@@ -32,7 +32,7 @@ static bool is_enabled(struct topic_call *self) {
     return false;
 }
 
-static void unknown(struct topic_call *self) {
+static void unknown_refuse(struct topic_call *self) {
     const struct broker_txn_id id = id_of(self);
     topic_refuse(self, 404, "The transaction (%" PRIu64 ",%" PRIu64 ") was not found here", id.most,
                  id.least);
@@ -82,7 +82,7 @@ static void each_in_buffer(struct topic_call *self) {
     struct proto_ml_position first;
     bool is_aborted;
     if (!is_enabled(self)) return;
-    if (!broker_txn_on_topic(self->topic, &id, &first, &is_aborted)) return unknown(self);
+    if (!broker_txn_is_on_topic(self->topic, &id, &first, &is_aborted)) return unknown_refuse(self);
     self->call.result = json_object();
     if (first.ledger >= 0) field_position(self->call.result, "startPosition", first);
     field_bool(self->call.result, "aborted", is_aborted);
@@ -104,7 +104,7 @@ static void each_snapshots(struct topic_call *self) {
     topic_next(self);
 }
 
-static void snapshots_run(struct admin_call *call, rt_err err) {
+static void on_log_record_read(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     const struct broker_name name = self->name;
     if (err) return admin_refuse_err(call, err, "Topic not found");
@@ -119,10 +119,10 @@ static void snapshots_run(struct admin_call *call, rt_err err) {
 static void get_snapshots(struct admin_call *call) {
     struct topic_call *self = topic_call_of(call);
     struct rt_buf path = {0};
-    if (!topic_named(self)) return;
+    if (!topic_name_parse(self)) return;
     broker_name_managed(&self->name, &path);
-    if (admin_path(call, "/managed-ledgers/%.*s", (int)path.size, (const char *)path.data))
-        admin_read(call, snapshots_run);
+    if (admin_path_set(call, "/managed-ledgers/%.*s", (int)path.size, (const char *)path.data))
+        admin_read(call, on_log_record_read);
     rt_buf_fini(&path);
 }
 
@@ -174,7 +174,7 @@ static void each_in_acks(struct topic_call *self) {
     const struct broker_subscription *subscription = subscription_of(self);
     struct proto_ml_position upto;
     if (!subscription) return;
-    if (!broker_txn_on_subscription(subscription, &id, &upto)) return unknown(self);
+    if (!broker_txn_is_on_subscription(subscription, &id, &upto)) return unknown_refuse(self);
     self->call.result = json_object();
     if (upto.ledger >= 0) field_position(self->call.result, "cumulativeAckPosition", upto);
     topic_next(self);
@@ -254,13 +254,13 @@ static void each_abort(struct topic_call *self) {
     struct proto_ml_position position;
     bool is_aborted;
     if (!is_enabled(self)) return;
-    if (broker_txn_on_topic(topic, &id, &position, &is_aborted) && position.ledger >= 0)
+    if (broker_txn_is_on_topic(topic, &id, &position, &is_aborted) && position.ledger >= 0)
         broker_txn_end_on_topic(topic, abort_new(own));
     for (struct broker_subscription *item = topic->subscriptions; item; item = item->hh.next) {
-        if (broker_txn_on_subscription(item, &id, &position))
+        if (broker_txn_is_on_subscription(item, &id, &position))
             broker_txn_end_on_subscription(topic, rt_bytes_of(item->name), abort_new(own));
     }
-    if (!own->left) return unknown(self);
+    if (!own->left) return unknown_refuse(self);
     rt_log_warn("broker",
                 "an operator aborts a transaction on a topic topic=%s txn=(%" PRIu64 ",%" PRIu64
                 ")",

@@ -9,7 +9,7 @@ struct txn_position_question {
     const char *path;
 };
 
-static void ask_next(struct txn_positions *self);
+static void query_next(struct txn_positions *self);
 
 // Gives up the remaining requests after a failure. A broker that does not answer may be why the
 // transaction hangs, and operators must not wait for each of its topics.
@@ -22,10 +22,10 @@ static void on_answer(struct admin_forward *forward) {
         self->count = 0;
     json_decref(answer);
     self->at++;
-    ask_next(self);
+    query_next(self);
 }
 
-static void ask_next(struct txn_positions *self) {
+static void query_next(struct txn_positions *self) {
     const struct broker_admin *admin = self->call->admin;
     const struct broker_urls own = {.web = admin_web_url(admin),
                                     .web_tls = admin_web_tls_url(admin)};
@@ -36,8 +36,8 @@ static void ask_next(struct txn_positions *self) {
 }
 
 // `subscription` may be NULL.
-static void question_add(struct txn_positions *self, const char *topic, const char *subscription,
-                         const char *id, json_t *into) {
+static void query_add(struct txn_positions *self, const char *topic, const char *subscription,
+                      const char *id, json_t *into) {
     struct broker_name name;
     struct rt_buf path = {0};
     if (self->count == QUESTIONS_MAX || broker_name_parse(rt_bytes_of(topic), &name)) return;
@@ -61,11 +61,11 @@ void txn_positions_add(struct txn_positions *self, uint64_t most, uint64_t least
     self->at = self->count = 0;
     self->questions = rt_arena_zero(self->call->arena, QUESTIONS_MAX, sizeof(*self->questions));
     json_object_foreach(json_object_get(self->transaction, "producedPartitions"), topic, into)
-        question_add(self, topic, NULL, id, into);
+        query_add(self, topic, NULL, id, into);
     json_object_foreach(json_object_get(self->transaction, "ackedPartitions"), topic,
                         subscriptions) {
         json_object_foreach(subscriptions, subscription, into)
-            question_add(self, topic, subscription, id, into);
+            query_add(self, topic, subscription, id, into);
     }
-    ask_next(self);
+    query_next(self);
 }

@@ -56,7 +56,7 @@ static void coordinator_search(struct admin_call *call, uint64_t id, admin_handl
     txn_assigned_topic(id, &self->assigned);
     self->search =
         (struct admin_search){.ask = {.only_looks = true}, .here = on_here, .elsewhere = elsewhere};
-    broker_ask_topic(&self->search.ask, &self->assigned.name);
+    broker_ask_set_topic(&self->search.ask, &self->assigned.name);
     admin_search(call, &self->search);
 }
 
@@ -108,9 +108,9 @@ static bool may_see(const struct admin_call *call, const char *owner) {
 }
 
 // Adds which topic or subscription has not confirmed the end of the transaction.
-static void trouble_fill(json_t *out, const struct txn *txn) {
+static void waits_for_fill(json_t *out, const struct txn *txn) {
     const struct txn_participant *participant;
-    const char *trouble = txn_coordinator_trouble(txn, &participant);
+    const char *trouble = txn_coordinator_last_error(txn, &participant);
     if (!trouble) return;
     json_t *waits = json_object();
     field_text(waits, "topic", rt_bytes_of(participant->topic));
@@ -147,7 +147,7 @@ static json_t *txn_json(uint64_t most, const struct txn *txn) {
     }
     json_object_set_new(out, "producedPartitions", produced);
     json_object_set_new(out, "ackedPartitions", acked);
-    trouble_fill(out, txn);
+    waits_for_fill(out, txn);
     return out;
 }
 
@@ -190,7 +190,7 @@ static bool topics_add(struct txn_call *self, json_t *participants) {
 }
 
 // Another role sees a transaction without its owner, and only if it may look up all its topics.
-static void stranger_check(struct admin_call *call) {
+static void non_owner_check(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     json_t *produced = json_object_get(self->call.result, "producedPartitions");
     json_t *acked = json_object_get(self->call.result, "ackedPartitions");
@@ -208,7 +208,7 @@ static void reply_metadata(struct admin_call *call) {
     const struct txn *txn = txn_table_find(&coordinator->table, self->least);
     if (!txn) return metadata_refuse(call);
     self->call.result = txn_json(self->id, txn);
-    admin_visit(call, 0, may_see(call, txn->owner) ? positions_add : stranger_check);
+    admin_visit(call, 0, may_see(call, txn->owner) ? positions_add : non_owner_check);
 }
 
 static void transaction_run(struct admin_call *call, admin_handler *run) {
@@ -253,7 +253,7 @@ struct aborting {
     struct rt_timer limit;
 };
 
-static void on_limit(struct rt_timer *timer) {
+static void on_timeout(struct rt_timer *timer) {
     struct aborting *self = rt_container_of(timer, struct aborting, limit);
     struct admin_call *call = self->call;
     self->call = NULL;
@@ -282,7 +282,7 @@ static void abort_here(struct admin_call *call) {
     aborting->call = call;
     aborting->request = (struct txn_request){
         .kind = TXN_END, .done = on_aborted, .sequence = self->least, .is_superuser = true};
-    rt_timer_init(&aborting->limit, call->site->topics->loop, on_limit, "admin.abort");
+    rt_timer_init(&aborting->limit, call->site->topics->loop, on_timeout, "admin.abort");
     rt_timer_after(&aborting->limit, ABORT_MS * RT_NS_PER_MS);
     txn_coordinators_ask(call->site->topics->coordinators, self->id, &aborting->request);
 }
@@ -365,7 +365,7 @@ static void each_slow(struct admin_call *call) {
     admin_visit(call, 0, each_next);
 }
 
-static void counted(struct admin_call *call, rt_err err) {
+static void on_count_read(struct admin_call *call, rt_err err) {
     struct txn_call *self = txn_call_of(call);
     if (err) return admin_refuse_err(call, err, "There are no transaction coordinators");
     self->count = broker_partitions_read(call->steps.record.data).count;
@@ -373,26 +373,26 @@ static void counted(struct admin_call *call, rt_err err) {
     each_next(call);
 }
 
-static void each_run(struct admin_call *call, json_t *result, admin_handler *run,
-                     admin_handler *elsewhere) {
+static void coordinators_visit(struct admin_call *call, json_t *result, admin_handler *run,
+                               admin_handler *elsewhere) {
     struct txn_call *self = txn_call_of(call);
     self->run = run;
     self->elsewhere = elsewhere;
     call->result = result;
-    if (admin_path(call, TXN_ASSIGNMENT_PATH)) admin_read(call, counted);
+    if (admin_path_set(call, TXN_ASSIGNMENT_PATH)) admin_read(call, on_count_read);
 }
 
 static void get_stats(struct admin_call *call) {
     if (admin_query(call, "coordinatorId"))
         return coordinator_run(call, "coordinatorId", reply_stats);
-    if (is_enabled(call)) each_run(call, json_object(), each_stats, each_elsewhere);
+    if (is_enabled(call)) coordinators_visit(call, json_object(), each_stats, each_elsewhere);
 }
 
 static void get_slow(struct admin_call *call) {
     if (!admin_is_number(call, "milliseconds")) return;
     if (admin_query(call, "coordinatorId"))
         return coordinator_run(call, "coordinatorId", reply_slow);
-    if (is_enabled(call)) each_run(call, json_object(), each_slow, each_elsewhere);
+    if (is_enabled(call)) coordinators_visit(call, json_object(), each_slow, each_elsewhere);
 }
 
 // THE LIST
@@ -417,7 +417,7 @@ static void each_other_owner(struct admin_call *call) {
 }
 
 static void get_coordinators(struct admin_call *call) {
-    if (is_enabled(call)) each_run(call, json_array(), each_owner, each_other_owner);
+    if (is_enabled(call)) coordinators_visit(call, json_array(), each_owner, each_other_owner);
 }
 
 // Raises the number of coordinators. It cannot be lowered, because existing transactions name their
@@ -432,9 +432,9 @@ static bool count_set(struct admin_call *call, json_t *record) {
 }
 
 static void post_count(struct admin_call *call) {
-    if (!is_enabled(call) || !admin_body(call)) return;
+    if (!is_enabled(call) || !admin_body_parse(call)) return;
     if (!json_is_integer(call->body)) return admin_refuse(call, 400, "The body is not a number");
-    if (admin_path(call, TXN_ASSIGNMENT_PATH)) admin_update(call, count_set, admin_finish);
+    if (admin_path_set(call, TXN_ASSIGNMENT_PATH)) admin_update(call, count_set, admin_finish);
 }
 
 #define T "/admin/v3/transactions/"

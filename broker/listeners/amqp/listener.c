@@ -149,7 +149,7 @@ static void on_step_done(struct rt_task *task) {
     rt_post(state->servers->loop, task);
 }
 
-static void step_run(struct rt_task *task) {
+static void module_stop_call(struct rt_task *task) {
     const struct loop_modules *loop = rt_container_of(task, struct loop_modules, task);
     const struct module *module = &modules[loop->state->module];
     step_fn *step = loop->state->is_draining ? module->drain : module->stop;
@@ -165,7 +165,7 @@ static void round_begin(struct state *state) {
     state->module--;
     state->awaited = state->count;
     for (unsigned i = 0; i < state->count; i++) {
-        rt_task_init(&state->loops[i].task, step_run, "amqp.stop");
+        rt_task_init(&state->loops[i].task, module_stop_call, "amqp.stop");
         rt_post(state->servers[i].loop, &state->loops[i].task);
     }
 }

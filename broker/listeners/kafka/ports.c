@@ -57,7 +57,7 @@ rt_err kafka_listener_listen(struct broker_listener *listener, struct broker_add
     rt_err err = kafka_endpoints_parse(settings->listeners, all, why);
     for (size_t i = 0; !err && i < all->count; i++) {
         endpoint_advertise(&all->items[i], settings->advertised_listeners);
-        err = kafka_endpoint_secure(&all->items[i], settings->protocol_map, why);
+        err = kafka_endpoint_set_security(&all->items[i], settings->protocol_map, why);
     }
     if (err) return rt_why_prefix(why, err, "kafkaListeners");
     return broker_net_listen(ports->net, all->items, all->count, listener->service->host, address,

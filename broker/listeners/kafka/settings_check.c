@@ -7,8 +7,8 @@
 #include "runtime/text/comma_list.h"
 
 // Returns the setting that the broker lacks for this endpoint, or NULL.
-static const char *endpoint_needs(const struct broker_config *config,
-                                  const struct broker_endpoint *endpoint) {
+static const char *endpoint_missing_setting(const struct broker_config *config,
+                                            const struct broker_endpoint *endpoint) {
     if (endpoint->has_sasl && !config->authenticates) return "authenticationEnabled=true";
     if (config->authenticates && !endpoint->has_sasl && !endpoint->has_tls &&
         !config->anonymous_role[0])
@@ -22,9 +22,9 @@ static rt_err listeners_check(const struct broker_config *config,
     rt_err err = kafka_endpoints_parse(settings->listeners, &all, why);
     for (size_t i = 0; !err && i < all.count; i++) {
         struct broker_endpoint *endpoint = &all.items[i];
-        err = kafka_endpoint_secure(endpoint, settings->protocol_map, why);
+        err = kafka_endpoint_set_security(endpoint, settings->protocol_map, why);
         if (!err) err = broker_endpoints_check(endpoint, 1, config, why);
-        const char *needed = err ? NULL : endpoint_needs(config, endpoint);
+        const char *needed = err ? NULL : endpoint_missing_setting(config, endpoint);
         if (needed)
             err = rt_why_set(why, RT_EINVAL, "%.*s needs %s", (int)endpoint->scheme.size,
                              (const char *)endpoint->scheme.data, needed);

@@ -98,7 +98,7 @@ void broker_nng_calls_forget(struct broker_nng_server *server, uint64_t before_n
         oldest_forget(server);
 }
 
-static void answered_keep(struct broker_nng_call *call) {
+static void answered_call_cache(struct broker_nng_call *call) {
     struct broker_nng_server *server = call->server;
     call->is_answered = true;
     call->answered_ns = rt_loop_now(server->loop);
@@ -110,7 +110,7 @@ void broker_nng_call_confirm(struct broker_nng_call *call, const char *line) {
     if (broker_nng_call_is_push(call)) return broker_nng_call_abandon(call);
     call->reply = rt_strdup(line);
     kept_reply_send(call);
-    answered_keep(call);
+    answered_call_cache(call);
 }
 
 void broker_nng_call_deliver(struct broker_nng_call *call, const struct broker_message *message) {
@@ -120,7 +120,7 @@ void broker_nng_call_deliver(struct broker_nng_call *call, const struct broker_m
     rt_nng_reply(socket_of(call), &call->key.route, rt_buf_bytes(head),
                  rt_slice_bytes(message->payload));
     broker_nng_count(call->server, BROKER_NNG_DELIVERED);
-    answered_keep(call);
+    answered_call_cache(call);
 }
 
 void broker_nng_call_refuse(struct broker_nng_call *call, const char *code, const char *format,
@@ -141,7 +141,7 @@ void broker_nng_call_refuse(struct broker_nng_call *call, const char *code, cons
         broker_nng_error_print(&server->text, code, text);
         rt_nng_reply(socket_of(call), &call->key.route, rt_buf_bytes(&server->text),
                      RT_BYTES(NULL, 0));
-        return answered_keep(call);
+        return answered_call_cache(call);
     }
     broker_nng_call_abandon(call);
 }

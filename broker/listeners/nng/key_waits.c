@@ -22,7 +22,7 @@ struct waiting_request {
     uint8_t body[];
 };
 
-static bool has_room(const struct broker_nng_server *server) {
+static bool has_capacity(const struct broker_nng_server *server) {
     return server->key_wait_bytes <=
            (size_t)server->settings->pending_bytes_max / PENDING_BYTES_PARTS;
 }
@@ -40,7 +40,7 @@ static void call_add(struct broker_nng_key_wait *wait, struct broker_nng_call *c
         rt_buf_append(&wait->held, RT_BYTES(&sender, sizeof(sender)));
         return broker_nng_call_abandon(call);
     }
-    if (!has_room(server))
+    if (!has_capacity(server))
         return broker_nng_call_refuse(call, "busy",
                                       "too many requests wait for the keys of an issuer");
     struct waiting_request *request = rt_alloc(sizeof(*request) + body.size);
@@ -111,7 +111,7 @@ const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *
     rt_err err = wait && wait->check ? RT_EAGAIN : broker_nng_log_in(server, token, &login, &why);
     if (!err) return login;
     // A pushed message cannot be refused, so it waits and pauses its connection instead.
-    bool may_wait = has_room(server) || broker_nng_call_is_push(call);
+    bool may_wait = has_capacity(server) || broker_nng_call_is_push(call);
     if (!wait && token.size && may_wait && !server->is_stopping)
         wait = wait_begin(server, token, retry);
     if (wait && (wait->check || (err == RT_EUNREACHABLE && broker_nng_call_is_push(call))))

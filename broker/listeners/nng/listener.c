@@ -41,15 +41,16 @@ static struct broker_nng_server *server_of(struct rt_nng_socket *socket) {
 
 // MESSAGES
 
-static void call_run(struct broker_nng_server *server, struct broker_nng_call *call,
-                     struct rt_bytes body) {
+static void request_dispatch(struct broker_nng_server *server, struct broker_nng_call *call,
+                             struct rt_bytes body) {
     struct broker_nng_request *request = &server->request;
     struct rt_why why;
     if (broker_nng_request_parse(request, body, &why))
         return broker_nng_call_refuse(call, "bad-request", "%s", why.text);
     if (broker_nng_call_is_push(call) && request->verb != BROKER_NNG_PUBLISH)
         return broker_nng_call_refuse(call, "bad-request", "a PUSH socket can only publish");
-    const struct broker_nng_login *login = broker_nng_call_log_in(server, call, body, call_run);
+    const struct broker_nng_login *login =
+        broker_nng_call_log_in(server, call, body, request_dispatch);
     if (!login) return;
     rt_nng_sender_logged_in(
         &server->sockets[broker_nng_call_is_push(call) ? RT_NNG_PULL : RT_NNG_REP],
@@ -58,7 +59,7 @@ static void call_run(struct broker_nng_server *server, struct broker_nng_call *c
     case BROKER_NNG_PUBLISH: return broker_nng_publish(server, call, login, body);
     case BROKER_NNG_RECEIVE: return broker_nng_receive(server, call, login);
     case BROKER_NNG_ACK:
-    case BROKER_NNG_NACK: return broker_nng_settle(server, call, login);
+    case BROKER_NNG_NACK: return broker_nng_ack_or_nack(server, call, login);
     case BROKER_NNG_BROADCAST: return broker_nng_broadcast(server, call);
     }
 }
@@ -67,7 +68,7 @@ static void on_message(struct rt_nng_socket *socket, const struct rt_nng_route *
                        struct rt_bytes body) {
     struct broker_nng_server *server = server_of(socket);
     struct broker_nng_call *call = broker_nng_call_begin(server, route, body);
-    if (call) call_run(server, call, body);
+    if (call) request_dispatch(server, call, body);
 }
 
 static struct rt_account *on_head(struct rt_nng_socket *socket, struct rt_bytes head) {
@@ -213,8 +214,8 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
 
 // STOPPING. Requests that are not read or not answered are sent again by their REQ sockets.
 
-static void stop_step_begin(struct listener *self, void (*fire)(struct rt_timer *),
-                            struct rt_task *stopped) {
+static void stop_phase_begin(struct listener *self, void (*fire)(struct rt_timer *),
+                             struct rt_task *stopped) {
     self->server.is_stopping = true;
     self->stopped = stopped;
     broker_nng_key_waits_sweep(&self->server);
@@ -224,7 +225,7 @@ static void stop_step_begin(struct listener *self, void (*fire)(struct rt_timer 
     broker_nng_stop_wake(&self->server);
 }
 
-static void stop_step_end(struct listener *self) {
+static void stop_phase_end(struct listener *self) {
     self->server.stop_step = NULL;
     rt_timer_cancel(&self->stop_timer);
     rt_defer(self->server.loop, self->stopped);
@@ -237,7 +238,7 @@ static void drain_fire(struct rt_timer *timer) {
     bool has_time = rt_loop_now(server->loop) < self->drain_end_ns;
     if (!has_time || (!server->pending_bytes && !server->acks_under_way))
         broker_nng_handles_close_all(server);
-    if (!has_time || !server->handle_count) return stop_step_end(self);
+    if (!has_time || !server->handle_count) return stop_phase_end(self);
     if (!rt_timer_is_armed(timer)) rt_timer_at(timer, self->drain_end_ns);
 }
 
@@ -247,19 +248,19 @@ static void listener_drain(struct broker_listener *listener, struct rt_task *dra
         if (self->server.is_open[i]) rt_nng_pause(&self->server.sockets[i]);
     }
     self->drain_end_ns = rt_loop_now(self->server.loop) + DRAIN_MS * RT_NS_PER_MS;
-    stop_step_begin(self, drain_fire, drained);
+    stop_phase_begin(self, drain_fire, drained);
 }
 
 static void close_fire(struct rt_timer *timer) {
     struct listener *self = rt_container_of(timer, struct listener, stop_timer);
     bool is_waiting = self->server.handle_count > 0;
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) is_waiting |= self->server.is_open[i];
-    if (!is_waiting) stop_step_end(self);
+    if (!is_waiting) stop_phase_end(self);
 }
 
 static void listener_close(struct broker_listener *listener, struct rt_task *closed) {
     struct listener *self = listener->state;
-    stop_step_begin(self, close_fire, closed);
+    stop_phase_begin(self, close_fire, closed);
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) {
         if (self->server.is_open[i]) rt_nng_close(&self->server.sockets[i]);
     }

@@ -85,7 +85,7 @@ static struct broker_nng_lease *lease_find(struct broker_nng_server *server) {
     return lease;
 }
 
-static struct holder *holder_get(struct consumer *consumer, const struct rt_nng_route *route) {
+static struct holder *holder_acquire(struct consumer *consumer, const struct rt_nng_route *route) {
     struct holder *holder = NULL;
     assert(route->size > sizeof(uint32_t));
     size_t size = route->size - sizeof(uint32_t);
@@ -144,7 +144,7 @@ static void lease_begin(const struct waiter *waiter, const struct broker_message
     if (lease) lease_end(lease);
     lease = rt_alloc_zero(1, sizeof(*lease) + key->size);
     lease->consumer = consumer;
-    lease->holder = holder_get(consumer, broker_nng_call_route(waiter->call));
+    lease->holder = holder_acquire(consumer, broker_nng_call_route(waiter->call));
     lease->id = *id;
     memcpy(lease->key, key->data, key->size);
     HASH_ADD_KEYPTR(hh, server->leases, lease->key, key->size, lease);
@@ -192,7 +192,7 @@ static void waiter_serve(struct waiter *waiter, const struct broker_message *mes
 
 static void waiters_serve(struct consumer *consumer);
 
-static void on_room(struct rt_account_wait *room) {
+static void on_memory(struct rt_account_wait *room) {
     waiters_serve(CONSUMER_OF(room, room));
 }
 
@@ -214,7 +214,7 @@ static void waiters_serve(struct consumer *consumer) {
             continue;
         }
         if (lacks_memory(consumer, rt_flight_budget(loop, memory)))
-            return rt_account_await_memory(memory, loop, &consumer->room, on_room);
+            return rt_account_await_memory(memory, loop, &consumer->room, on_memory);
         const struct broker_message *message = broker_subscriber_pop(consumer->subscriber);
         while (message && message->is_damaged)
             message = broker_subscriber_pop(consumer->subscriber);
@@ -352,8 +352,8 @@ static void on_ack_stored(struct broker_handle_call *stored,
     rt_free(ack);
 }
 
-void broker_nng_settle(struct broker_nng_server *server, struct broker_nng_call *call,
-                       const struct broker_nng_login *login) {
+void broker_nng_ack_or_nack(struct broker_nng_server *server, struct broker_nng_call *call,
+                            const struct broker_nng_login *login) {
     const struct broker_nng_request *request = &server->request;
     rt_buf_clear(&server->text);
     lease_prefix_print(&server->text, login, request);

@@ -196,7 +196,8 @@ static rt_err property_add(struct broker_nng_request *request, struct rt_bytes n
     return RT_OK;
 }
 
-static rt_err option_unknown(enum broker_nng_verb verb, struct rt_bytes name, struct rt_why *why) {
+static rt_err unknown_option_refuse(enum broker_nng_verb verb, struct rt_bytes name,
+                                    struct rt_why *why) {
     struct rt_buf known = {0};
     bool is_quotable = name.size <= QUOTED_NAME_MAX;
     for (size_t i = 0; i < name.size; i++) is_quotable &= name.data[i] > ' ' && name.data[i] < 0x7f;
@@ -234,7 +235,7 @@ static rt_err option_parse(struct broker_nng_request *request, struct rt_bytes w
         if (option_set(request, (enum option)i, value)) return RT_OK;
         return rt_why_set(why, RT_EINVAL, "%s= takes %s", options[i].name, options[i].values);
     }
-    return option_unknown(request->verb, name, why);
+    return unknown_option_refuse(request->verb, name, why);
 }
 
 // THE REQUEST

@@ -26,8 +26,8 @@ size_t broker_nng_account_limit(const struct broker_nng_account *account, int64_
     return (size_t)(account->is_superuser ? limit : limit / 2);
 }
 
-static struct broker_nng_account *account_of(struct broker_nng_server *server,
-                                             const struct broker_principal *principal) {
+static struct broker_nng_account *account_acquire(struct broker_nng_server *server,
+                                                  const struct broker_principal *principal) {
     const char *role = principal->role ? principal->role : "";
     struct broker_nng_account *account = NULL;
     HASH_FIND(hh, server->accounts, role, strlen(role), account);
@@ -58,7 +58,7 @@ static struct broker_nng_login *login_add(struct broker_nng_server *server, cons
     struct rt_bytes bare = rt_bytes_of(login->token);
     (void)rt_bytes_strip(&bare, "token:");
     if (principal->lists.client) login->role_list = rt_strdup(principal->lists.client);
-    login->account = account_of(server, principal);
+    login->account = account_acquire(server, principal);
     login->user =
         (struct broker_handle_user){.role = principal->role ? login->account->role : NULL,
                                     .lists.client = login->role_list,

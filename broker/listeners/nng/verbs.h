@@ -12,8 +12,8 @@ void broker_nng_publish(struct broker_nng_server *server, struct broker_nng_call
 // receiving.c
 void broker_nng_receive(struct broker_nng_server *server, struct broker_nng_call *call,
                         const struct broker_nng_login *login);
-void broker_nng_settle(struct broker_nng_server *server, struct broker_nng_call *call,
-                       const struct broker_nng_login *login);  // ack and nack
+void broker_nng_ack_or_nack(struct broker_nng_server *server, struct broker_nng_call *call,
+                            const struct broker_nng_login *login);  // ack and nack
 
 // broadcasting.c
 void broker_nng_broadcast(struct broker_nng_server *server, struct broker_nng_call *call);

@@ -118,7 +118,7 @@ static void role_lists_accept(struct broker_conn *conn,
     rt_arena_clear(&conn->arena);
 }
 
-rt_err conn_forwarded_client_take(struct broker_conn *conn, struct rt_bytes packet) {
+rt_err conn_forwarded_client_accept(struct broker_conn *conn, struct rt_bytes packet) {
     struct broker_forwarded_client forwarded_client;
     rt_err err = broker_forwarded_client_decode(packet, &forwarded_client);
     if (err) return err;
@@ -146,7 +146,7 @@ rt_err conn_forwarded_client_take(struct broker_conn *conn, struct rt_bytes pack
     return RT_OK;
 }
 
-void conn_forwarded_client_give(struct broker_conn *conn) {
+void conn_forwarded_client_send(struct broker_conn *conn) {
     const struct broker_principal *principal = &conn->principal;
     const struct broker_forwarded_client forwarded_client = {
         .is_authenticated = true,
@@ -201,7 +201,7 @@ static void on_renewal(struct broker_principal *principal, rt_err err, const cha
     if (err)
         login_fail(conn, err, why);
     else if (conn->server->is_shard)
-        conn_forwarded_client_give(conn);  // the roles may have changed
+        conn_forwarded_client_send(conn);  // the roles may have changed
 }
 
 rt_err on_auth_response(struct broker_conn *conn, struct proto_pulsar_command *command) {

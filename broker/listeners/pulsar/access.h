@@ -23,11 +23,11 @@ void conn_access_authenticate(struct broker_conn *conn, const struct proto_pulsa
 // Called once the client's permission on the topic is known. Returns false after refusing the
 // request, because the topic's tenant has reached its limit of connections.
 bool conn_access_use_tenant(struct broker_conn *conn, struct rt_bytes topic, uint64_t request);
-// conn_forwarded_client_take accepts the identity of a client that a gateway forwards, or its new
-// roles. conn_forwarded_client_give sends the identity of a client that was authenticated here to
+// conn_forwarded_client_accept accepts the identity of a client that a gateway forwards, or its new
+// roles. conn_forwarded_client_send sends the identity of a client that was authenticated here to
 // the gateway, which forwards it to the servers of the other loops.
-rt_err conn_forwarded_client_take(struct broker_conn *conn, struct rt_bytes packet);
-void conn_forwarded_client_give(struct broker_conn *conn);
+rt_err conn_forwarded_client_accept(struct broker_conn *conn, struct rt_bytes packet);
+void conn_forwarded_client_send(struct broker_conn *conn);
 rt_err on_auth_response(struct broker_conn *conn, struct proto_pulsar_command *command);
 
 // command_permissions.c: the right that a command needs. Each row of the table in commands.c names

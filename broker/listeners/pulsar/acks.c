@@ -83,7 +83,8 @@ static const uint64_t *find_property(const struct proto_pulsar_ack *ack, const c
 }
 
 // Returns false unless this is the ACK with which a compactor hands over its ledger.
-static bool adopt_ledger(struct conn_consumer *consumer, const struct proto_pulsar_ack *ack) {
+static bool adopt_compacted_ledger(struct conn_consumer *consumer,
+                                   const struct proto_pulsar_ack *ack) {
     const uint64_t *ledger = find_property(ack, BROKER_COMPACTION_NUMBER);
     if (!ledger || ack->ack_type != PROTO_PULSAR_ACK_CUMULATIVE || ack->message_id_count != 1 ||
         !service_consumer_is_compactor(consumer->attached))
@@ -129,7 +130,7 @@ rt_err on_ack(struct broker_conn *conn, struct proto_pulsar_command *command) {
     if (!consumer) return RT_OK;
     if (ack->has_txnid_least_bits && ack->has_txnid_most_bits)
         ack_in_txn(consumer, ack);
-    else if (!adopt_ledger(consumer, ack))
+    else if (!adopt_compacted_ledger(consumer, ack))
         ack_plainly(consumer, ack);
     return RT_OK;
 }

@@ -61,8 +61,8 @@ struct need {
 
 // A topic or subscription joins a transaction only if the client may use it. The handler refuses a
 // command with too many of them.
-static bool join_need_of(const struct proto_pulsar_command *command, size_t index,
-                         struct need *need) {
+static bool join_access_of(const struct proto_pulsar_command *command, size_t index,
+                           struct need *need) {
     if (command->type == PROTO_PULSAR_ADD_PARTITION_TO_TXN) {
         const struct proto_pulsar_add_partition_to_txn *add = &command->add_partition_to_txn;
         if (index >= add->partitions_count || add->partitions_count > CONN_TXN_JOIN_MAX)
@@ -84,9 +84,9 @@ static bool is_join(enum proto_pulsar_type type) {
 }
 
 // Finds the topic or namespace that the command names. Returns false if it names none.
-static bool need_of(const struct proto_pulsar_command *command, struct need *need) {
+static bool needed_access_of(const struct proto_pulsar_command *command, struct need *need) {
     *need = (struct need){0};
-    if (is_join(command->type)) return join_need_of(command, 0, need);
+    if (is_join(command->type)) return join_access_of(command, 0, need);
     switch ((int)command->type) {
     case PROTO_PULSAR_LOOKUP: need->topic = command->lookup.topic; return true;
     case PROTO_PULSAR_PARTITIONED_METADATA: need->topic = command->partitions.topic; return true;
@@ -152,7 +152,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     rt_arena_clear(&conn->arena);
     if (proto_pulsar_command_decode(rt_buf_bytes(&deferred->command), &conn->arena, &command))
         return deferred_free(&deferred->pending);
-    if (!err && is_join(command.type) && join_need_of(&command, ++deferred->index, &next)) {
+    if (!err && is_join(command.type) && join_access_of(&command, ++deferred->index, &next)) {
         if (check_start(deferred, &next)) return;
         err = RT_EACCESS;
     }
@@ -182,7 +182,7 @@ bool conn_access_defers(struct broker_conn *conn, const struct proto_pulsar_comm
         drop_deferred(conn, PROTO_PULSAR_SUBSCRIBE, command->close_consumer.consumer_id);
     if (command->type == PROTO_PULSAR_SCALABLE_TOPIC_CLOSE)
         drop_deferred(conn, PROTO_PULSAR_SCALABLE_TOPIC_LOOKUP, command->scalable_request.id);
-    if (!action_of(right, &action) || !need_of(command, &need)) return false;
+    if (!action_of(right, &action) || !needed_access_of(command, &need)) return false;
     if (broker_principal_is_superuser(&conn->principal)) return false;
     struct deferred *deferred = RT_NEW(struct deferred);
     *deferred = (struct deferred){

@@ -18,9 +18,9 @@ enum { DECODED_BYTES_MAX = 24 << 20 };
 
 // CREATION AND END
 
-static void client_lives(struct broker_conn *conn) {
-    conn_producers_live(conn);
-    conn_consumers_live(conn);
+static void on_client_alive(struct broker_conn *conn) {
+    conn_producers_confirm_alive(conn);
+    conn_consumers_confirm_alive(conn);
 }
 
 // Warns only if the broker has caused the end of the connection. Clients end connections in many
@@ -66,7 +66,7 @@ static void on_logged_in(struct broker_conn *conn) {
     broker_conn_logged_in(conn, true);
     rt_log_info("broker", "client connected peer=%s version=%s protocol=%d",
                 rt_conn_peer(&conn->stream), conn->client, conn->version);
-    if (server->is_shard) conn_forwarded_client_give(conn);
+    if (server->is_shard) conn_forwarded_client_send(conn);
     struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_CONNECTED,
         .connected = {
@@ -179,7 +179,7 @@ void broker_server_rights_print(struct rt_buf *out) {
     }
 }
 
-static uint64_t request_of(const struct proto_pulsar_command *command) {
+static uint64_t request_id_of(const struct proto_pulsar_command *command) {
     switch ((int)command->type) {
     case PROTO_PULSAR_LOOKUP: return command->lookup.request_id;
     case PROTO_PULSAR_PARTITIONED_METADATA: return command->partitions.request_id;
@@ -205,7 +205,7 @@ static void refuse_command(struct broker_conn *conn, rt_err err) {
 // Continues with a command that has waited for its permission.
 static void on_permitted(struct broker_conn *conn, struct proto_pulsar_command *command,
                          const struct broker_refusal *refusal) {
-    uint64_t request = refusal ? request_of(command) : 0;
+    uint64_t request = refusal ? request_id_of(command) : 0;
     if (!refusal) {
         rt_err err = handlers[command->type].run(conn, command);
         if (err) refuse_command(conn, err);
@@ -218,12 +218,12 @@ static void on_permitted(struct broker_conn *conn, struct proto_pulsar_command *
     }
 }
 
-static rt_err command_run(struct broker_conn *conn, const struct rt_frame *frame) {
+static rt_err command_dispatch(struct broker_conn *conn, const struct rt_frame *frame) {
     struct proto_pulsar_frame parts;
     struct proto_pulsar_command command;
     struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
     if (conn->server->is_shard && (!conn->is_introduced || broker_forwarded_client_matches(bytes)))
-        return conn_forwarded_client_take(conn, bytes);
+        return conn_forwarded_client_accept(conn, bytes);
     if (conn->server->is_shard && !bytes.size)
         return RT_OK;  // the front says that the client lives
     rt_err err = proto_pulsar_frame_decode(bytes, &parts);
@@ -247,7 +247,7 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
     conn->awaits_data = false;
     conn->has_received = true;
     conn_command_begin(conn);
-    rt_err err = command_run(conn, frame);
+    rt_err err = command_dispatch(conn, frame);
     if (err) refuse_command(conn, err);
     broker_conn_arena_shrink(conn);
     conn_command_end(conn, frame->size);
@@ -257,8 +257,8 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
 static void on_drained(struct rt_conn *stream) {
     struct broker_conn *conn = rt_container_of(stream, struct broker_conn, stream);
     if (conn->is_paused) broker_conn_pause_update(conn);
-    conn_consumers_ready(conn);
-    conn_fetches_ready(conn);
+    conn_consumers_resume(conn);
+    conn_fetches_resume(conn);
 }
 
 static void on_dismissed(struct broker_connection *admission) {
@@ -287,7 +287,7 @@ static const struct rt_conn_events events = {.name = "pulsar",
 void broker_conn_accept(struct broker_server *server, struct rt_incoming *incoming,
                         const char *network) {
     struct broker_conn *conn = broker_conn_new(server);
-    conn->client_lives = client_lives;
+    conn->client_lives = on_client_alive;
     if (network[0]) conn->network = rt_strdup(network);
     conn_access_init(conn, on_logged_in);
     broker_conn_keep_alive(conn);

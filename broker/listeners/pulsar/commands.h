@@ -61,7 +61,7 @@ rt_err on_close_producer(struct broker_conn *conn, struct proto_pulsar_command *
 rt_err on_send(struct broker_conn *conn, const struct proto_pulsar_send *send,
                const struct rt_frame *frame, struct rt_bytes entry);
 void conn_producers_end(struct broker_conn *conn);
-void conn_producers_live(struct broker_conn *conn);
+void conn_producers_confirm_alive(struct broker_conn *conn);
 // consumer.c
 rt_err on_subscribe(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_flow(struct broker_conn *conn, struct proto_pulsar_command *command);
@@ -69,13 +69,13 @@ rt_err on_close_consumer(struct broker_conn *conn, struct proto_pulsar_command *
 // Call this after sending the ERROR that answers the SUBSCRIBE of consumer `id`.
 void conn_subscribe_refused(struct broker_conn *conn, uint64_t id);
 void conn_consumers_end(struct broker_conn *conn);
-void conn_consumers_ready(struct broker_conn *conn);  // its output was sent
-void conn_consumers_live(struct broker_conn *conn);   // the client has answered a probe
+void conn_consumers_resume(struct broker_conn *conn);         // its output was sent
+void conn_consumers_confirm_alive(struct broker_conn *conn);  // the client has answered a probe
 // fetches.c. Returns false if the request is not for a fetch. Otherwise it has been answered.
 bool conn_fetch_start(struct broker_conn *conn, const struct proto_pulsar_subscribe *request);
 void conn_fetch_hurry(struct broker_conn *conn, uint64_t id);
 void conn_fetch_close(struct broker_conn *conn, uint64_t id);
-void conn_fetches_ready(struct broker_conn *conn);  // its output was sent
+void conn_fetches_resume(struct broker_conn *conn);  // its output was sent
 void conn_fetches_end(struct broker_conn *conn);
 // acks.c
 rt_err on_ack(struct broker_conn *conn, struct proto_pulsar_command *command);

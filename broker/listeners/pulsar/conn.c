@@ -89,14 +89,14 @@ struct service_attachment broker_conn_attachment(struct broker_conn *conn, uint6
 // Whether the client does not read its output. Then its commands are not read either. The limit is
 // higher with consumers: messages fill the output all the time, and acknowledgements must still be
 // read.
-static bool has_unread(const struct broker_conn *conn) {
+static bool has_unread_backlog(const struct broker_conn *conn) {
     return rt_conn_is_full(&conn->stream) &&
            (!conn->consumers || rt_conn_queued_bytes(&conn->stream) > UNREAD_BYTES_HIGH);
 }
 
 // Whether the account's pending publishes exceed its limits, which leave most of a tenant's memory
 // to its consumers.
-static bool is_crowded(const struct conn_load *load, const struct rt_loop *loop) {
+static bool is_overloaded(const struct conn_load *load, const struct rt_loop *loop) {
     if (load->pending > ALL_PENDING_HIGH || load->pending_bytes > ALL_PENDING_BYTES_HIGH)
         return true;
     return load->pending_bytes > CROWD_BYTES_MIN &&
@@ -104,21 +104,21 @@ static bool is_crowded(const struct conn_load *load, const struct rt_loop *loop)
 }
 
 // Whether more than 1/`part` of the limits is used.
-static bool has_pending(const struct broker_conn *conn, unsigned part) {
+static bool has_too_much_pending(const struct broker_conn *conn, unsigned part) {
     if (conn->pending > PENDING_HIGH / part || conn->pending_bytes > PENDING_BYTES_HIGH / part)
         return true;
     return (conn->pending > PENDING_SHARE / part ||
             conn->pending_bytes > PENDING_BYTES_SHARE / part) &&
-           is_crowded(conn->load, conn->server->loop);
+           is_overloaded(conn->load, conn->server->loop);
 }
 
 void broker_conn_pause_update(struct broker_conn *conn) {
     // A paused connection resumes only at half the limit: resuming as soon as one operation has
     // ended would cost a turn for each.
     size_t requests_max = conn->is_paused ? REQUESTS_HIGH / 2 : REQUESTS_HIGH;
-    bool is_over = has_pending(conn, 1) || conn->holds > conn->attached + requests_max ||
+    bool is_over = has_too_much_pending(conn, 1) || conn->holds > conn->attached + requests_max ||
                    rt_timer_is_armed(&conn->throttle) || conn->loads > LOADS_HIGH ||
-                   has_unread(conn) ||
+                   has_unread_backlog(conn) ||
                    (conn->state == CONN_NEW && broker_principal_is_logging_in(&conn->principal));
     if (is_over == conn->is_paused || conn->state == CONN_OVER) return;
     conn->is_paused = is_over;
@@ -130,7 +130,7 @@ void broker_conn_pause_update(struct broker_conn *conn) {
         rt_conn_resume(&conn->stream);
 }
 
-void broker_conn_loads(struct broker_conn *conn, int more) {
+void broker_conn_count_loads(struct broker_conn *conn, int more) {
     conn->loads += (unsigned)more;
     if (conn->is_paused || conn->loads > LOADS_HIGH) broker_conn_pause_update(conn);
 }
@@ -148,7 +148,7 @@ void broker_conn_release(struct broker_conn *conn, size_t bytes) {
     conn->pending--;
     conn->load->pending_bytes -= bytes;
     conn->load->pending--;
-    if (!conn->is_paused || !has_pending(conn, 2)) broker_conn_pause_update(conn);
+    if (!conn->is_paused || !has_too_much_pending(conn, 2)) broker_conn_pause_update(conn);
 }
 
 static void throttle_fire(struct rt_timer *timer) {
@@ -192,7 +192,7 @@ static void load_join(struct broker_conn *conn) {
 
 // Tells the gateway the client's account, since the gateway has the socket, and so the receive
 // buffers.
-static void front_tell(struct broker_conn *conn) {
+static void gateway_notify(struct broker_conn *conn) {
     if (!conn->server->is_shard || conn->state == CONN_OVER) return;
     broker_forwarded_account_encode(rt_bytes_of(rt_account_name(conn->load->account)), &conn->out);
     rt_conn_send(&conn->stream, rt_buf_bytes(&conn->out));
@@ -201,14 +201,14 @@ static void front_tell(struct broker_conn *conn) {
 static void on_account_changed(struct broker_principal *principal) {
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
     load_join(conn);
-    front_tell(conn);
+    gateway_notify(conn);
 }
 
 void broker_conn_logged_in(struct broker_conn *conn, bool is_first) {
     conn->principal.account_changed = on_account_changed;
     broker_principal_charge_stream(&conn->principal, &conn->stream);
     load_join(conn);
-    if (is_first) front_tell(conn);
+    if (is_first) gateway_notify(conn);
 }
 
 // CREATION AND END

@@ -146,7 +146,7 @@ void broker_conn_charge(struct broker_conn *conn, size_t bytes);
 void broker_conn_release(struct broker_conn *conn, size_t bytes);
 // Changes the number of topics that are being loaded for the connection. With too many it is not
 // read.
-void broker_conn_loads(struct broker_conn *conn, int more);
+void broker_conn_count_loads(struct broker_conn *conn, int more);
 // Reads the client again, or stops reading it, depending on its limits.
 void broker_conn_pause_update(struct broker_conn *conn);
 // Stops reading the client for `wait_ns`.

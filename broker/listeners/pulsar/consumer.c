@@ -37,7 +37,7 @@ void conn_consumers_end(struct broker_conn *conn) {
     conn->window = NULL;
 }
 
-void conn_consumers_live(struct broker_conn *conn) {
+void conn_consumers_confirm_alive(struct broker_conn *conn) {
     struct conn_consumer *consumer, *next;
     HASH_ITER (hh, conn->consumers, consumer, next)
         service_consumer_confirm_alive(consumer->attached);
@@ -55,7 +55,7 @@ static struct conn_consumer *next_served(struct broker_conn *conn) {
 
 // Resumes the consumers in turn. The first one may fill the connection's output again, and would
 // otherwise keep the others waiting until it has all its messages.
-void conn_consumers_ready(struct broker_conn *conn) {
+void conn_consumers_resume(struct broker_conn *conn) {
     struct conn_consumer *first = next_served(conn), *consumer = first;
     for (; consumer; consumer = consumer->hh.next) service_consumer_resume(consumer->attached);
     for (consumer = conn->consumers; consumer != first; consumer = consumer->hh.next)
@@ -161,7 +161,7 @@ static void on_activated(void *context, bool is_active) {
 
 // These libraries close their connection at REACHED_END_OF_TOPIC, and would get it again with each
 // new one: docs/protocols/pulsar-wire-behaviour.md, 16.1. Python and Node.js use the C++ library.
-static bool fails_at_end(const struct broker_conn *conn) {
+static bool fails_on_end_of_topic(const struct broker_conn *conn) {
     const struct rt_bytes client = rt_bytes_of(conn->client);
     return rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-CPP")) ||
            rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar Go")) ||
@@ -170,7 +170,7 @@ static bool fails_at_end(const struct broker_conn *conn) {
 
 static void on_ended(void *context) {
     const struct conn_consumer *consumer = context;
-    if (fails_at_end(consumer->conn)) return;
+    if (fails_on_end_of_topic(consumer->conn)) return;
     struct proto_pulsar_command command = {.type = PROTO_PULSAR_REACHED_END_OF_TOPIC,
                                            .end_of_topic = {.consumer_id = consumer->id}};
     broker_conn_send(consumer->conn, &command);
@@ -192,7 +192,7 @@ static void on_probed(void *context) {
 
 static void on_loaded(void *context) {
     struct conn_consumer *consumer = context;
-    if (consumer->is_loading) broker_conn_loads(consumer->conn, -1);
+    if (consumer->is_loading) broker_conn_count_loads(consumer->conn, -1);
     consumer->is_loading = false;
 }
 
@@ -284,7 +284,7 @@ static void consumer_create(struct broker_conn *conn,
     HASH_ADD(hh, conn->consumers, id, sizeof(consumer->id), consumer);
     conn->attached++;
     broker_conn_hold(conn);
-    broker_conn_loads(conn, 1);
+    broker_conn_count_loads(conn, 1);
     consumer->attached = service_consumer_attach(conn->server->service, &options);
 }
 

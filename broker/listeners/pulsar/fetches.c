@@ -95,7 +95,7 @@ static void on_fetched(struct broker_fetch *fetch, const struct broker_refusal *
     result_send(self);
 }
 
-void conn_fetches_ready(struct broker_conn *conn) {
+void conn_fetches_resume(struct broker_conn *conn) {
     for (struct conn_fetch *self = conn->fetches; self && !rt_conn_is_full(&conn->stream);
          self = self->hh.next) {
         if (self->is_sending) result_send(self);
@@ -106,8 +106,8 @@ void conn_fetches_ready(struct broker_conn *conn) {
 
 // A range that cannot be decoded is left to the consumers, which refuse the request as a broker
 // without fetches does.
-static rt_err range_of(const struct proto_pulsar_subscribe *request,
-                       struct broker_fetch_range *range) {
+static rt_err fetch_range_parse(const struct proto_pulsar_subscribe *request,
+                                struct broker_fetch_range *range) {
     bool is_fetch = !request->durable && request->read_compacted &&
                     request->sub_type == PROTO_PULSAR_SUB_SHARED && request->metadata_count == 1 &&
                     rt_bytes_equal(request->metadata[0].key, RT_BYTES_LITERAL(PROTO_PULSAR_FETCH));
@@ -138,7 +138,7 @@ static void fetch_create(struct broker_conn *conn, const struct proto_pulsar_sub
 
 bool conn_fetch_start(struct broker_conn *conn, const struct proto_pulsar_subscribe *request) {
     struct broker_fetch_range range;
-    if (range_of(request, &range)) return false;
+    if (fetch_range_parse(request, &range)) return false;
     if (fetch_find(conn, request->consumer_id))
         broker_conn_error(conn, request->request_id, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                           "The fetch is already present on the connection");

@@ -35,7 +35,7 @@ static void keep_alive_fire(struct rt_timer *timer) {
     if (conn->state == CONN_READY) ping(conn);
     // Resumes blocked consumers: other consumers of the role may have freed memory, which wakes no
     // subscription.
-    if (broker_principal_was_blocked(&conn->principal)) conn_consumers_ready(conn);
+    if (broker_principal_was_blocked(&conn->principal)) conn_consumers_resume(conn);
     rt_timer_after(timer, conn->server->keep_alive_ms * RT_NS_PER_MS);
 }
 

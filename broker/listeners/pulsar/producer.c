@@ -66,7 +66,7 @@ void conn_producers_end(struct broker_conn *conn) {
     HASH_ITER (hh, conn->producers, producer, next) producer_remove(producer);
 }
 
-void conn_producers_live(struct broker_conn *conn) {
+void conn_producers_confirm_alive(struct broker_conn *conn) {
     struct conn_producer *producer, *next;
     HASH_ITER (hh, conn->producers, producer, next)
         service_producer_confirm_alive(producer->attached);
@@ -101,8 +101,8 @@ rt_err on_close_producer(struct broker_conn *conn, struct proto_pulsar_command *
 
 // A receipt for a replicator names the position that the entry has in the source topic, because
 // sequence ids of different producers may be equal.
-static void name_origin(const struct service_receipt *receipt,
-                        struct proto_pulsar_send_receipt *answer) {
+static void receipt_set_origin(const struct service_receipt *receipt,
+                               struct proto_pulsar_send_receipt *answer) {
     if (receipt->origin == SERVICE_FROM_CLIENT) return;
     answer->has_highest_sequence_id = true;
     answer->highest_sequence_id = MARKER_RECEIPT;
@@ -127,7 +127,7 @@ static void send_receipt(const struct conn_producer *producer,
         answer.send_receipt.message_id.ack_set = &receipt->index;
         answer.send_receipt.message_id.ack_set_count = 1;
     }
-    name_origin(receipt, &answer.send_receipt);
+    receipt_set_origin(receipt, &answer.send_receipt);
     broker_conn_send(producer->conn, &answer);
 }
 
@@ -276,7 +276,7 @@ static void on_probed(void *context) {
 
 static void on_loaded(void *context) {
     struct conn_producer *producer = context;
-    if (producer->is_loading) broker_conn_loads(producer->conn, -1);
+    if (producer->is_loading) broker_conn_count_loads(producer->conn, -1);
     producer->is_loading = false;
 }
 
@@ -335,7 +335,7 @@ static void producer_create(struct broker_conn *conn, const struct proto_pulsar_
     HASH_ADD(hh, conn->producers, id, sizeof(producer->id), producer);
     conn->attached++;
     broker_conn_hold(conn);
-    broker_conn_loads(conn, 1);
+    broker_conn_count_loads(conn, 1);
     producer->attached = service_producer_attach(conn->server->service, &options);
 }
 

@@ -26,6 +26,6 @@ void conn_command_end(struct broker_conn *conn, size_t size) {
     conn->untimed = 0;
     uint64_t now_ns = rt_loop_clock(conn->server->loop), spent_ns = now_ns - conn->turn_began_ns;
     if (spent_ns < TURN_MS * RT_NS_PER_MS || conn->is_paused) return;
-    broker_conn_throttle(conn,
-                         broker_principal_spend(&conn->principal, conn->turn_began_ns, spent_ns));
+    broker_conn_throttle(
+        conn, broker_principal_charge_time(&conn->principal, conn->turn_began_ns, spent_ns));
 }

@@ -21,7 +21,7 @@ static struct schema_command *command_of(struct service_request *request) {
 static void on_released(struct service_request *request) {
     struct schema_command *self = command_of(request);
     struct broker_conn *conn = self->conn;
-    broker_conn_loads(conn, -self->loads);
+    broker_conn_count_loads(conn, -self->loads);
     rt_free(self);
     broker_conn_drop(conn);
 }
@@ -32,7 +32,7 @@ static struct service_schema_request *command_new(struct broker_conn *conn, uint
     *self = (struct schema_command){
         .schema.request = callbacks, .conn = conn, .request = request, .loads = loads};
     broker_conn_hold(conn);
-    broker_conn_loads(conn, loads);
+    broker_conn_count_loads(conn, loads);
     return &self->schema;
 }
 
@@ -107,20 +107,20 @@ struct call_command {
 // Whether the output can take a reply of this size. Too much unsent output would close the
 // connection, and all its calls would be repeated. Only bulk calls are refused for that: they are
 // reads, whereas a refusal ends a stream.
-static bool has_room_for(const struct broker_conn *conn, size_t size) {
+static bool has_capacity_for(const struct broker_conn *conn, size_t size) {
     const size_t queued = rt_conn_queued_bytes(&conn->stream);
     return queued < BROKER_CLIENT_OUTPUT_MAX - BROKER_REMOTE_BULK_BYTES_MAX - (1 << 20) ||
            queued + size < BROKER_CLIENT_OUTPUT_MAX / 2;
 }
 
 // After an error the other broker looks the owner up again.
-static void on_called(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes bytes) {
+static void on_call_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                             struct rt_bytes bytes) {
     struct call_command *self = rt_container_of(call, struct call_command, call);
     static const struct broker_refusal crowded = {BROKER_REASON_TOO_MANY_REQUESTS,
                                                   "Too many answers wait to be sent"};
     struct rt_buf encoded = {0};
-    if (!refusal && call->is_bulk && !has_room_for(self->conn, bytes.size)) refusal = &crowded;
+    if (!refusal && call->is_bulk && !has_capacity_for(self->conn, bytes.size)) refusal = &crowded;
     broker_remote_answer_encode(refusal, bytes, &encoded);
     const struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_GET_SCHEMA_RESPONSE,
@@ -152,7 +152,7 @@ static void call_serve(struct broker_conn *conn, uint64_t request,
 rt_err on_get_schema(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_get_schema *given = &command->get_schema;
     const struct service_request callbacks = {on_read, on_released};
-    struct broker_remote_call call = {.topic = given->topic, .done = on_called};
+    struct broker_remote_call call = {.topic = given->topic, .done = on_call_answered};
     if (broker_remote_call_decode(given->schema_version, &conn->arena, &call)) {
         call_serve(conn, given->request_id, &call);
         return RT_OK;

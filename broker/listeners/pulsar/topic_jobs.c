@@ -12,7 +12,7 @@ enum {
     JOBS_POLL_MS = 5,
 };
 
-static bool has_room(const struct topic_job *job) {
+static bool has_memory(const struct topic_job *job) {
     const struct rt_budget *budget =
         rt_flight_budget(job->conn->server->loop, broker_principal_account(&job->conn->principal));
     size_t unread = rt_conn_queued_bytes(&job->conn->stream);
@@ -29,13 +29,13 @@ static bool knows_rules(const struct topic_job *job) {
 }
 
 // Returns false if the job only waits.
-static bool job_run(struct topic_job *job, int64_t *work) {
+static bool job_advance(struct topic_job *job, int64_t *work) {
     struct topic_selection *selection = &job->selection;
     *work -= JOB_WORK;
     if (!knows_rules(job)) return false;
     bool is_complete = topic_selection_continue(selection, work);
     bool gives_up = !selection->before.snapshot && topic_selection_is_costly(selection);
-    if (is_complete ? !has_room(job) : !gives_up) return !is_complete;
+    if (is_complete ? !has_memory(job) : !gives_up) return !is_complete;
     *work -= (int64_t)selection->now.snapshot->names.count;
     *work -= (int64_t)(selection->count * 8);
     topic_job_stop(job);
@@ -43,13 +43,13 @@ static bool job_run(struct topic_job *job, int64_t *work) {
     return true;
 }
 
-static void jobs_run(struct rt_timer *timer) {
+static void jobs_advance_fire(struct rt_timer *timer) {
     struct broker_server *server = rt_container_of(timer, struct broker_server, jobs_timer);
     bool has_advanced = false;
     server->conn_count++;  // keeps the server until this function ends
     for (int64_t work = TURN_WORK; work > 0 && server->jobs.groups;) {
         struct rt_fair_queue_member *turn = rt_fair_queue_next(&server->jobs);
-        has_advanced |= job_run(rt_container_of(turn, struct topic_job, turn), &work);
+        has_advanced |= job_advance(rt_container_of(turn, struct topic_job, turn), &work);
     }
     if (server->jobs.groups) rt_timer_after(timer, has_advanced ? 0 : JOBS_POLL_MS * RT_NS_PER_MS);
     server->conn_count--;
@@ -58,7 +58,7 @@ static void jobs_run(struct rt_timer *timer) {
 
 void topic_jobs_init(struct broker_server *server) {
     rt_fair_queue_init(&server->jobs);
-    rt_timer_init(&server->jobs_timer, server->loop, jobs_run, "broker.topic_lists");
+    rt_timer_init(&server->jobs_timer, server->loop, jobs_advance_fire, "broker.topic_lists");
 }
 
 // Clients list topics for pattern subscriptions, which would fail as a whole at a denied topic.

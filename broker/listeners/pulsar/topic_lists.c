@@ -109,7 +109,7 @@ static void on_selected(struct topic_job *job, bool is_complete) {
     else
         send_list(watch, &arena);
     rt_arena_fini(&arena);
-    topic_selection_settle(&job->selection);
+    topic_selection_drop_previous(&job->selection);
     watch_update(watch);
 }
 

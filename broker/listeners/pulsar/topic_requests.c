@@ -26,7 +26,7 @@ static void request_end(struct conn_request *pending) {
     broker_conn_drop(conn);
 }
 
-static void answer(struct topics_request *self) {
+static void topics_answer(struct topics_request *self) {
     const struct topic_selection *selection = &self->job.selection;
     struct rt_arena arena = {0};
     struct rt_bytes hash = topic_selection_hash(selection, &arena);
@@ -51,7 +51,7 @@ static void answer(struct topics_request *self) {
 static void on_selected(struct topic_job *job, bool is_complete) {
     struct topics_request *self = rt_container_of(job, struct topics_request, job);
     if (is_complete) {
-        answer(self);
+        topics_answer(self);
         return request_end(&self->pending);
     }
     topic_selection_fini(&job->selection);

@@ -29,7 +29,7 @@ static bool names_seek(struct broker_topic_names names, size_t *at, struct rt_by
 
 void topic_selection_begin(struct topic_selection *selection,
                            struct broker_topic_snapshot *snapshot) {
-    topic_selection_settle(selection);
+    topic_selection_drop_previous(selection);
     *selection = (struct topic_selection){.pattern = selection->pattern,
                                           .hides = selection->hides,
                                           .before = selection->now,
@@ -107,7 +107,7 @@ struct rt_bytes topic_selection_hash(const struct topic_selection *selection,
     return rt_bytes_of(rt_arena_print(arena, "%08x", __builtin_bswap32(selection->crc)));
 }
 
-void topic_selection_settle(struct topic_selection *selection) {
+void topic_selection_drop_previous(struct topic_selection *selection) {
     choice_fini(&selection->before);
 }
 

@@ -42,7 +42,7 @@ struct broker_topic_names topic_selection_gone(const struct topic_selection *sel
 struct rt_bytes topic_selection_hash(const struct topic_selection *selection,
                                      struct rt_arena *arena);
 // Releases the snapshot before the present one.
-void topic_selection_settle(struct topic_selection *selection);
+void topic_selection_drop_previous(struct topic_selection *selection);
 // Releases everything, also the pattern. The selection is then as if zero-initialised.
 void topic_selection_fini(struct topic_selection *selection);
 

@@ -20,7 +20,7 @@ static struct txn_command *command_of(const struct service_request *request) {
 
 // ANSWERS. Each command has its own type of response, with the same fields.
 
-static void answer(const struct txn_command *self, const struct broker_refusal *refusal) {
+static void response_send(const struct txn_command *self, const struct broker_refusal *refusal) {
     struct proto_pulsar_command command = {.type = (enum proto_pulsar_type)(self->type + 1)};
 #define ANSWER(name)                                                                           \
     command.name.request_id = self->request;                                                   \
@@ -55,7 +55,7 @@ static void join_refuse(struct broker_conn *conn, enum proto_pulsar_type type, u
                         const struct broker_refusal *refusal) {
     struct broker_refusal sent = *refusal;
     if (sent.reason == BROKER_REASON_NO_METADATA) sent.reason = BROKER_REASON_NO_COORDINATOR;
-    answer(&(struct txn_command){.conn = conn, .type = type, .request = request}, &sent);
+    response_send(&(struct txn_command){.conn = conn, .type = type, .request = request}, &sent);
 }
 
 void conn_txn_partition_refuse(struct broker_conn *conn, uint64_t request,
@@ -93,10 +93,11 @@ static bool must_reconnect(const struct txn_command *self, const struct broker_r
            strncmp(self->conn->client, "Pulsar Go", 9) == 0;
 }
 
-static void on_coordinated(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_coordinator_answer(struct service_request *request,
+                                  const struct broker_refusal *refusal) {
     const struct txn_command *self = command_of(request);
     struct broker_conn *conn = self->conn;
-    answer(self, refusal);
+    response_send(self, refusal);
     if (!refusal)
         conn->uses_coordinator = true;
     else if (must_reconnect(self, refusal) && conn->state == CONN_READY)
@@ -119,10 +120,10 @@ static rt_err ask_coordinator(struct broker_conn *conn, enum proto_pulsar_type t
         join_refuse(conn, type, request, &too_many);
     } else {
         struct txn_command *self = command_new(conn, type, request, txn);
-        self->txn.request.answered = on_coordinated;
+        self->txn.request.answered = on_coordinator_answer;
         self->txn.is_wanted = is_wanted;
         self->txn.connection = conn->serial;
-        service_txn_ask(conn->server->service, &conn->principal, &self->txn);
+        service_txn_submit(conn->server->service, &conn->principal, &self->txn);
     }
     return RT_OK;
 }
@@ -170,7 +171,7 @@ rt_err on_end_txn(struct broker_conn *conn, struct proto_pulsar_command *command
 // PARTICIPANTS
 
 static void on_ended(struct service_request *request, const struct broker_refusal *refusal) {
-    answer(command_of(request), refusal);
+    response_send(command_of(request), refusal);
 }
 
 static rt_err end_on_participant(struct broker_conn *conn, enum proto_pulsar_type type,
@@ -181,7 +182,7 @@ static rt_err end_on_participant(struct broker_conn *conn, enum proto_pulsar_typ
     struct txn_command *self = command_new(conn, type, request, &txn);
     if (!service_txn_deliver(conn->server->service, &conn->principal, outcome, &self->txn.request))
         return RT_OK;
-    answer(self, &invalid);
+    response_send(self, &invalid);
     on_released(&self->txn.request);
     return RT_EPROTO;
 }

@@ -16,7 +16,7 @@ static void on_work(struct broker_steps *steps) {
     call->job(call);
 }
 
-static void on_worked(struct broker_steps *steps, rt_err err) {
+static void on_work_done(struct broker_steps *steps, rt_err err) {
     struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
     (void)err;
     call->then(call);
@@ -24,7 +24,7 @@ static void on_worked(struct broker_steps *steps, rt_err err) {
 
 static void work_submit(struct registry_call *call) {
     call->server->working = call;
-    broker_steps_work(&call->steps, on_work, on_worked);
+    broker_steps_work(&call->steps, on_work, on_work_done);
 }
 
 static void worker_release(struct registry_call *call) {
@@ -39,7 +39,7 @@ static void worker_release(struct registry_call *call) {
     work_submit(rt_container_of(next, struct registry_call, queued));
 }
 
-void registry_work(struct registry_call *call, registry_step *job, registry_step *then) {
+void registry_work_submit(struct registry_call *call, registry_step *job, registry_step *then) {
     struct registry_server *server = call->server;
     call->job = job;
     call->then = then;
@@ -174,7 +174,7 @@ static void on_paused(struct broker_steps *steps) {
     registry_store_sync(call->store, &call->wait);
 }
 
-bool registry_repeat(struct registry_call *call, uint64_t limit_ms) {
+bool registry_retry(struct registry_call *call, uint64_t limit_ms) {
     if (!call->repeat_end_ns)
         call->repeat_end_ns = rt_loop_now(call->server->service->loop) + limit_ms * RT_NS_PER_MS;
     return broker_steps_repeat(&call->steps, call->repeat_end_ns, on_paused);
@@ -239,7 +239,7 @@ const char *registry_query(struct registry_call *call, const char *name) {
 }
 
 // Returns whether a flag of the query is true. Confluent's client for Python sends "True".
-bool registry_asks(struct registry_call *call, const char *flag) {
+bool registry_has_flag(struct registry_call *call, const char *flag) {
     const char *value = registry_query(call, flag);
     return value &&
            (strcmp(value, "true") == 0 || strcmp(value, "True") == 0 || strcmp(value, "TRUE") == 0);

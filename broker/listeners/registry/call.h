@@ -106,15 +106,15 @@ void registry_refuse(struct registry_call *call, enum registry_error code, const
 void registry_commit(struct registry_call *call, json_t *changes, json_t *answer);
 // Runs `job` on a worker, then `then`. The model may have changed by then. If other calls have
 // their turn first, the job finds `schema` zeroed.
-void registry_work(struct registry_call *call, registry_step *job, registry_step *then);
+void registry_work_submit(struct registry_call *call, registry_step *job, registry_step *then);
 // For a call without the turn: runs its operation again after a pause and a sync. Returns false
 // instead if it has been repeated for `limit_ms`.
-bool registry_repeat(struct registry_call *call, uint64_t limit_ms);
+bool registry_retry(struct registry_call *call, uint64_t limit_ms);
 
 // HELP FOR STEPS. A function that returns false or NULL has refused the call.
 
 const char *registry_query(struct registry_call *call, const char *name);  // NULL: absent
-bool registry_asks(struct registry_call *call, const char *flag);
+bool registry_has_flag(struct registry_call *call, const char *flag);
 // Takes the record, and puts it into the changes under its key.
 void registry_change_add(json_t *changes, json_t *record);
 bool registry_is_writable(struct registry_call *call);  // by the mode of its subject

@@ -123,7 +123,7 @@ static void messages_decode(struct registry_call *call) {
 // ON THE LOOP
 
 // An unknown id is no fault: other bytes may begin with a 0, too.
-static void unknown_ids_note(json_t *messages) {
+static void unknown_ids_mark(json_t *messages) {
     for (size_t i = 0; i < json_array_size(messages) * PARTS; i++) {
         json_t *message = json_array_get(messages, i / PARTS);
         const struct part *part = &parts[i % PARTS];
@@ -141,10 +141,10 @@ static void next_id_decode(struct registry_call *call) {
         call->sources = schema && registry_uses_of(call->model, id)
                             ? registry_sources_of(call->model, schema, NULL)
                             : NULL;
-        if (call->sources) return registry_work(call, messages_decode, next_id_decode);
+        if (call->sources) return registry_work_submit(call, messages_decode, next_id_decode);
         json_array_remove(call->pending, left - 1);
     }
-    unknown_ids_note(call->body);
+    unknown_ids_mark(call->body);
     registry_answer(call, json_incref(call->body));
 }
 
@@ -166,7 +166,8 @@ static void decoding_begin(struct registry_call *call) {
     next_id_decode(call);
 }
 
-void registry_decoding_run(struct broker_operator_door *door, struct broker_operator_call *passed) {
+void registry_decoding_start(struct broker_operator_door *door,
+                             struct broker_operator_call *passed) {
     json_t *ids = ids_list(passed->body);
     const bool has_ids = json_array_size(ids) > 0;
     json_decref(ids);

@@ -9,6 +9,7 @@
 
 // The server's handler for operator calls. The body is the list of messages. The reply is a copy
 // with the members that README.md names, or NULL if no message is in the registry's format.
-void registry_decoding_run(struct broker_operator_door *door, struct broker_operator_call *passed);
+void registry_decoding_start(struct broker_operator_door *door,
+                             struct broker_operator_call *passed);
 
 #endif

@@ -68,7 +68,7 @@ static json_t *versions_delete(const struct registry_call *call, json_int_t numb
 
 void registry_delete_subject(struct registry_call *call) {
     static const char *const settings[] = {"config", "mode"};
-    const bool is_permanent = registry_asks(call, "permanent");
+    const bool is_permanent = registry_has_flag(call, "permanent");
     const bool is_live = registry_version_find(call->model, call->subject, -1, false);
     if (!registry_subject_exists(call, true)) return;
     if (is_permanent && is_live)
@@ -90,7 +90,7 @@ void registry_delete_subject(struct registry_call *call) {
 }
 
 void registry_delete_version(struct registry_call *call) {
-    const bool is_permanent = registry_asks(call, "permanent");
+    const bool is_permanent = registry_has_flag(call, "permanent");
     const bool is_latest = strcmp(call->item, "latest") == 0 || strcmp(call->item, "-1") == 0;
     const json_t *version = registry_version_get(call, is_permanent || !is_latest);
     if (!version) return;

@@ -47,8 +47,8 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
     server->listener = listener;
     server->settings = listener->settings;
     server->service = server->stores.service = listener->service;
-    server->door =
-        (struct broker_operator_door){.listener = REGISTRY_LISTENER, .run = registry_operating_run};
+    server->door = (struct broker_operator_door){.listener = REGISTRY_LISTENER,
+                                                 .run = registry_operating_dispatch};
     rt_list_init(&server->calls);
     rt_fair_queue_init(&server->queued);
     broker_operator_door_open(&server->door, server->service);
@@ -58,7 +58,7 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
 
 static rt_err listener_listen(struct broker_listener *listener, struct broker_address *address,
                               struct rt_why *why) {
-    broker_place_note(listener->service);
+    broker_place_share_custody(listener->service);
     return registry_port_open(listener->state, address, why);
 }
 

@@ -26,7 +26,7 @@ static json_t *reference_describe(const json_t *reference) {
 }
 
 // Equal schemas have the same guid in all clusters, whatever their ids are.
-static json_t *guid_make(const json_t *record, const struct registry_schema *schema) {
+static json_t *guid_compute(const json_t *record, const struct registry_schema *schema) {
     struct rt_buf text = {0};
     json_t *head = json_pack("[s]", schema->format->name), *reference;
     size_t i;
@@ -43,7 +43,7 @@ static json_t *guid_make(const json_t *record, const struct registry_schema *sch
 // The indexes in a meaning's list of digests. The details come last.
 enum { PART_CORE, PART_REFERENCES, PART_DETAILS };
 
-static json_t *meaning_make(const json_t *record, const struct registry_schema *schema) {
+static json_t *meaning_digests_build(const json_t *record, const struct registry_schema *schema) {
     struct registry_meaning meaning = {0};
     struct rt_buf text = {0};
     json_t *references = json_object(), *reference;
@@ -69,9 +69,9 @@ static json_t *meaning_make(const json_t *record, const struct registry_schema *
 void registry_candidate_identify(struct registry_call *call) {
     json_t *candidate = registry_candidate_of(call);
     struct rt_buf text = {0};
-    call->meaning = meaning_make(candidate, &call->schema);
+    call->meaning = meaning_digests_build(candidate, &call->schema);
     rt_json_print(call->meaning, &text);
-    json_object_set_new(candidate, "guid", guid_make(candidate, &call->schema));
+    json_object_set_new(candidate, "guid", guid_compute(candidate, &call->schema));
     json_object_set_new(candidate, "digest", digest_of(&text));
     rt_buf_fini(&text);
 }
@@ -106,7 +106,8 @@ static void misreading_describe(struct registry_call *call, const struct registr
         struct registry_schema misread;
         json_t *sources = sources_with_text(call, &text);
         if (!registry_sources_load(sources, &misread, &call->why))
-            json_array_append_new(call->pending, meaning_make(learned_record(call), &misread));
+            json_array_append_new(call->pending,
+                                  meaning_digests_build(learned_record(call), &misread));
         registry_schema_fini(&misread);
         json_decref(sources);
     }
@@ -120,12 +121,13 @@ static void stored_describe(struct registry_call *call) {
     struct registry_schema stored;
     const rt_err err = registry_sources_load(call->answer, &stored, &call->why);
     call->pending = json_array();
-    if (!err) json_array_append_new(call->pending, meaning_make(learned_record(call), &stored));
+    if (!err)
+        json_array_append_new(call->pending, meaning_digests_build(learned_record(call), &stored));
     if (!err && stored.format == &registry_protobuf) misreading_describe(call, &stored);
     registry_schema_fini(&stored);
 }
 
-static void meaning_keep(struct registry_call *call) {
+static void meaning_cache(struct registry_call *call) {
     const json_t *record = learned_record(call);
     json_object_set_new(call->model->meanings, rt_json_text_of(record, "guid"), call->pending);
     json_decref(call->answer);
@@ -137,7 +139,8 @@ static const json_t *meaning_of(const struct registry_call *call, const json_t *
 }
 
 // Returns true if the meanings of all versions that count are known. Otherwise the step has ended.
-static bool meanings_learn(struct registry_call *call, bool counts_deleted, registry_step *again) {
+static bool meanings_compute(struct registry_call *call, bool counts_deleted,
+                             registry_step *again) {
     json_t *version;
     size_t i;
     json_array_foreach(json_object_get(call->model->subjects, call->subject), i, version) {
@@ -146,7 +149,7 @@ static bool meanings_learn(struct registry_call *call, bool counts_deleted, regi
         json_t *sources = registry_sources_get(call, version);
         if (!sources) return false;
         call->answer = sources;
-        registry_work(call, stored_describe, again);
+        registry_work_submit(call, stored_describe, again);
         return false;
     }
     return true;
@@ -172,7 +175,8 @@ static enum match loosest_match(const struct registry_call *call, struct registr
     return moves_maps ? MISREAD : LACKS_OPTIONS;
 }
 
-static bool matches(const struct registry_call *call, const json_t *version, enum match match) {
+static bool version_matches(const struct registry_call *call, const json_t *version,
+                            enum match match) {
     if (match == SAME_GUID)
         return registry_has_text(version, "guid",
                                  rt_json_text_of(registry_candidate_of(call), "guid"));
@@ -194,7 +198,7 @@ static const json_t *version_find(const struct registry_call *call, bool counts_
     size_t i;
     json_array_foreach(json_object_get(call->model->subjects, call->subject), i, version) {
         const bool may_replace = counts_deleted && (!found || registry_is_deleted(found));
-        if ((!registry_is_deleted(version) || may_replace) && matches(call, version, match))
+        if ((!registry_is_deleted(version) || may_replace) && version_matches(call, version, match))
             found = version;
     }
     return found;
@@ -211,7 +215,8 @@ static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
     json_t *version;
     size_t i;
     json_array_foreach(json_object_get(call->model->subjects, call->subject), i, version) {
-        if ((!registry_is_deleted(version) || counts_deleted) && matches(call, version, MISREAD) &&
+        if ((!registry_is_deleted(version) || counts_deleted) &&
+            version_matches(call, version, MISREAD) &&
             !json_equal(core_of(call, version), core_of(call, found)))
             return true;
     }
@@ -220,10 +225,10 @@ static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
 
 bool registry_version_match(struct registry_call *call, struct registry_search search,
                             registry_step *again, const json_t **version) {
-    if (call->answer) meaning_keep(call);
+    if (call->answer) meaning_cache(call);
     *version = version_find(call, search.counts_deleted, SAME_GUID);
     if (*version && !call->is_repaired) return true;
-    if (!meanings_learn(call, search.counts_deleted, again)) return false;
+    if (!meanings_compute(call, search.counts_deleted, again)) return false;
     const enum match last = loosest_match(call, search);
     enum match match = SAME_GUID;
     while (!*version && match < last) *version = version_find(call, search.counts_deleted, ++match);

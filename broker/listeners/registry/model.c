@@ -126,7 +126,7 @@ static json_int_t order_of(const json_t *version) {
 }
 
 // Returns the index that the version has, or would have.
-static size_t version_place(const json_t *versions, const json_t *version) {
+static size_t version_index_find(const json_t *versions, const json_t *version) {
     size_t low = 0, high = json_array_size(versions);
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
@@ -161,11 +161,11 @@ static void record_index(struct registry_model *model, const char *key, json_t *
     json_t *versions = member_ensure(model->subjects, subject, json_array);
     json_t *uses = member_ensure(model->uses, of_schema.text, json_object);
     if (adds) {
-        json_array_insert(versions, version_place(versions, record), record);
+        json_array_insert(versions, version_index_find(versions, record), record);
         json_object_set(uses, key, record);
         return;
     }
-    json_array_remove(versions, version_place(versions, record));
+    json_array_remove(versions, version_index_find(versions, record));
     json_object_del(uses, key);
     if (!json_array_size(versions)) json_object_del(model->subjects, subject);
     if (!json_object_size(uses)) json_object_del(model->uses, of_schema.text);

@@ -39,15 +39,16 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     registry_call_start(call, REGISTRY_SYNCED, asking.operation->run);
 }
 
-static void asking_abandon(struct broker_operator_call *passed) {
+static void permission_check_abandon(struct broker_operator_call *passed) {
     struct asking *asking = passed->state;
     broker_permission_abandon(&asking->permission);
     rt_free(asking);
 }
 
 // The permission is that of a read at the registry's own port.
-static void asking_start(struct registry_server *server, struct broker_operator_call *passed,
-                         const struct operation *operation) {
+static void permission_check_start(struct registry_server *server,
+                                   struct broker_operator_call *passed,
+                                   const struct operation *operation) {
     const struct broker_access access = {
         .action = BROKER_LOOKUP,
         .space = rt_bytes_of(passed->space),
@@ -55,16 +56,16 @@ static void asking_start(struct registry_server *server, struct broker_operator_
         .question = {.resource = BROKER_ON_TOPIC, .operation = BROKER_OP_DESCRIBE}};
     struct asking *asking = passed->state = RT_NEW(struct asking);
     *asking = (struct asking){.server = server, .passed = passed, .operation = operation};
-    passed->abandon = asking_abandon;
+    passed->abandon = permission_check_abandon;
     broker_permission_check(&asking->permission, passed->principal, &access, on_permission);
 }
 
-void registry_operating_run(struct broker_operator_door *door,
-                            struct broker_operator_call *passed) {
+void registry_operating_dispatch(struct broker_operator_door *door,
+                                 struct broker_operator_call *passed) {
     for (size_t i = 0; passed->operation && i < sizeof(operations) / sizeof(operations[0]); i++) {
         if (strcmp(operations[i].name, passed->operation) == 0)
-            return asking_start(rt_container_of(door, struct registry_server, door), passed,
-                                &operations[i]);
+            return permission_check_start(rt_container_of(door, struct registry_server, door),
+                                          passed, &operations[i]);
     }
-    registry_decoding_run(door, passed);
+    registry_decoding_start(door, passed);
 }

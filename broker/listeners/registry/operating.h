@@ -6,6 +6,7 @@
 
 #include "broker/service/operator_call.h"
 
-void registry_operating_run(struct broker_operator_door *door, struct broker_operator_call *passed);
+void registry_operating_dispatch(struct broker_operator_door *door,
+                                 struct broker_operator_call *passed);
 
 #endif

@@ -5,7 +5,7 @@
 #include "broker/listeners/registry/call.h"
 
 // reading.c
-void registry_get_nothing(struct registry_call *call);
+void registry_get_empty_object(struct registry_call *call);
 void registry_get_types(struct registry_call *call);
 void registry_get_contexts(struct registry_call *call);
 void registry_get_by_id(struct registry_call *call);
@@ -22,7 +22,7 @@ void registry_version_answer(struct registry_call *call, const json_t *version);
 // registering.c
 void registry_register(struct registry_call *call);
 void registry_look_up(struct registry_call *call);
-void registry_test(struct registry_call *call);
+void registry_test_candidate(struct registry_call *call);
 
 // deleting.c
 void registry_get_referrers(struct registry_call *call);

@@ -109,7 +109,7 @@ static bool topic_find(const struct request *request, struct broker_name *topic)
     return !broker_name_parse(rt_bytes_of(full), topic);
 }
 
-static void permission_ask(struct request *request) {
+static void permission_check(struct request *request) {
     const enum broker_operation right = request->route->right;
     struct broker_name topic;
     struct broker_access access = {.action = right == BROKER_OP_DESCRIBE ? BROKER_LOOKUP
@@ -133,7 +133,7 @@ static void on_login(struct broker_http_request *base, const struct broker_ident
         &request->principal,
         (struct broker_role_lists){.client = identity->role_list,
                                    .host = broker_host_of(rt_http_peer(request->base.http))});
-    permission_ask(request);
+    permission_check(request);
 }
 
 // REQUESTS

@@ -6,7 +6,7 @@
 
 enum { SCHEMAS_LISTED = 1000, LIST_BYTES_MAX = 16 << 20, ARRIVAL_MS = 5000 };
 
-void registry_get_nothing(struct registry_call *call) {
+void registry_get_empty_object(struct registry_call *call) {
     registry_answer(call, json_object());
 }
 
@@ -52,7 +52,7 @@ static bool has_descriptor(const json_t *schema) {
 
 // Sets `pending` to the other form of a Protobuf schema: the descriptor if it was registered as
 // text, and vice versa.
-static void form_convert(struct registry_call *call) {
+static void format_convert(struct registry_call *call) {
     struct rt_buf text = {0};
     call->err = registry_sources_load(call->sources, &call->schema, &call->why);
     if (call->err) return;
@@ -87,7 +87,7 @@ static void schema_answer(struct registry_call *call, const json_t *user, const 
     call->answer = schema_json(schema, version);
     if (registry_has_text(schema, "type", registry_protobuf.name) &&
         has_descriptor(schema) != wants_descriptor)
-        return registry_work(call, form_convert, on_converted);
+        return registry_work_submit(call, format_convert, on_converted);
     on_converted(call);
 }
 
@@ -116,7 +116,7 @@ static void by_id_answer(struct registry_call *call) {
     int64_t id = 0;
     if (!used_schema_find(call) && proto_decimal_read(rt_bytes_of(call->item), &id) &&
         id >= REGISTRY_DRAWN_IDS_FIRST && id < REGISTRY_DRAWN_IDS_END &&
-        registry_repeat(call, ARRIVAL_MS))
+        registry_retry(call, ARRIVAL_MS))
         return;
     const json_t *schema = used_schema_get(call);
     if (schema) schema_answer(call, schema, NULL);
@@ -136,7 +136,7 @@ void registry_get_by_guid(struct registry_call *call) {
 }
 
 void registry_get_version(struct registry_call *call) {
-    const json_t *version = registry_version_get(call, registry_asks(call, "deleted"));
+    const json_t *version = registry_version_get(call, registry_has_flag(call, "deleted"));
     if (version) registry_version_answer(call, version);
 }
 
@@ -183,8 +183,8 @@ static const char **subjects_sort(struct registry_call *call) {
 }
 
 void registry_get_subjects(struct registry_call *call) {
-    const bool with_deleted = registry_asks(call, "deleted");
-    const bool only_deleted = registry_asks(call, "deletedOnly");
+    const bool with_deleted = registry_has_flag(call, "deleted");
+    const bool only_deleted = registry_has_flag(call, "deletedOnly");
     json_t *list = json_array();
     for (const char **name = subjects_sort(call); *name; name++) {
         const bool is_live = registry_version_find(call->model, *name, -1, false);
@@ -195,8 +195,8 @@ void registry_get_subjects(struct registry_call *call) {
 }
 
 void registry_get_versions(struct registry_call *call) {
-    const bool only_deleted = registry_asks(call, "deletedOnly");
-    const bool with_deleted = only_deleted || registry_asks(call, "deleted");
+    const bool only_deleted = registry_has_flag(call, "deletedOnly");
+    const bool with_deleted = only_deleted || registry_has_flag(call, "deleted");
     json_t *version;
     json_int_t last = 0;
     size_t i;
@@ -212,7 +212,7 @@ void registry_get_versions(struct registry_call *call) {
 }
 
 static void uses_answer(struct registry_call *call, bool has_versions) {
-    const bool with_deleted = registry_asks(call, "deleted");
+    const bool with_deleted = registry_has_flag(call, "deleted");
     const json_t *schema = used_schema_get(call);
     const char *key;
     json_t *version;
@@ -242,8 +242,8 @@ void registry_get_id_versions(struct registry_call *call) {
 
 // Protobuf schemas are listed in the form in which they were registered.
 void registry_get_schemas(struct registry_call *call) {
-    const bool with_deleted = registry_asks(call, "deleted");
-    const bool only_latest = registry_asks(call, "latestOnly");
+    const bool with_deleted = registry_has_flag(call, "deleted");
+    const bool only_latest = registry_has_flag(call, "latestOnly");
     json_t *all = json_array(), *version;
     size_t i, bytes = 0;
     for (const char **name = subjects_sort(call); *name; name++) {

@@ -88,11 +88,11 @@ static bool candidate_is_valid(struct registry_call *call) {
 
 static void candidate_load(struct registry_call *call, registry_step *then) {
     call->err = candidate_read(call, &call->why);
-    if (candidate_is_valid(call)) registry_work(call, candidate_parse, then);
+    if (candidate_is_valid(call)) registry_work_submit(call, candidate_parse, then);
 }
 
 static void on_parsed_for_lookup(struct registry_call *call) {
-    const struct registry_search search = {.counts_deleted = registry_asks(call, "deleted"),
+    const struct registry_search search = {.counts_deleted = registry_has_flag(call, "deleted"),
                                            .is_lookup = true};
     const json_t *version = NULL;
     if (!candidate_is_valid(call) ||
@@ -118,11 +118,11 @@ static void java_candidate_parse(struct registry_call *call) {
 }
 
 void registry_look_up(struct registry_call *call) {
-    if (!registry_subject_exists(call, registry_asks(call, "deleted"))) return;
+    if (!registry_subject_exists(call, registry_has_flag(call, "deleted"))) return;
     call->err = candidate_read(call, &call->why);
     if (!candidate_is_valid(call)) return;
-    registry_work(call, call->is_of_java ? java_candidate_parse : candidate_parse,
-                  on_parsed_for_lookup);
+    registry_work_submit(call, call->is_of_java ? java_candidate_parse : candidate_parse,
+                         on_parsed_for_lookup);
 }
 
 // COMPATIBILITY. `pending` has the versions to compare with, the last one first. One job compares
@@ -188,14 +188,14 @@ static bool comparisons_continue(struct registry_call *call, registry_step *agai
     json_t *sources = registry_sources_get(call, pending_last(call));
     if (!sources) return false;
     call->answer = sources;
-    registry_work(call, earlier_compare, again);
+    registry_work_submit(call, earlier_compare, again);
     return false;
 }
 
 static void test_continue(struct registry_call *call) {
     if (!comparisons_continue(call, test_continue)) return;
     json_t *answer = json_pack("{s:b}", "is_compatible", !call->err);
-    if (registry_asks(call, "verbose"))
+    if (registry_has_flag(call, "verbose"))
         json_object_set_new(answer, "messages",
                             call->err ? json_pack("[o]", rt_json_text(rt_bytes_of(call->why.text)))
                                       : json_array());
@@ -213,7 +213,7 @@ static void on_parsed_for_test(struct registry_call *call) {
     test_continue(call);
 }
 
-void registry_test(struct registry_call *call) {
+void registry_test_candidate(struct registry_call *call) {
     candidate_load(call, on_parsed_for_test);
 }
 

@@ -7,7 +7,7 @@
 #define WRITES(operation, step) BROKER_OP_##operation, .run = (step), .need = REGISTRY_TURN
 
 const struct registry_route registry_routes[] = {
-    {"GET", "/", AT_ONCE(registry_get_nothing)},
+    {"GET", "/", AT_ONCE(registry_get_empty_object)},
     {"GET", "/contexts", AT_ONCE(registry_get_contexts)},
     {"GET", "/schemas", READS(registry_get_schemas)},
     {"GET", "/schemas/types", AT_ONCE(registry_get_types)},
@@ -26,8 +26,8 @@ const struct registry_route registry_routes[] = {
     {"GET", "/subjects/:subject/versions/:item/schema", READS(registry_get_version),
      .is_raw = true},
     {"GET", "/subjects/:subject/versions/:item/referencedby", READS(registry_get_referrers)},
-    {"POST", "/compatibility/subjects/:subject/versions", READS(registry_test)},
-    {"POST", "/compatibility/subjects/:subject/versions/:item", READS(registry_test)},
+    {"POST", "/compatibility/subjects/:subject/versions", READS(registry_test_candidate)},
+    {"POST", "/compatibility/subjects/:subject/versions/:item", READS(registry_test_candidate)},
     {"GET", "/config", READS(registry_get_config)},
     {"PUT", "/config", WRITES(ALTER_CONFIGS, registry_put_config)},
     {"DELETE", "/config", WRITES(ALTER_CONFIGS, registry_delete_config)},

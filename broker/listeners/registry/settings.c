@@ -48,7 +48,7 @@ static json_t *config_json(const struct registry_call *call) {
 }
 
 void registry_get_config(struct registry_call *call) {
-    if (has_setting(call, "config", REGISTRY_NO_CONFIG, registry_asks(call, "defaultToGlobal")))
+    if (has_setting(call, "config", REGISTRY_NO_CONFIG, registry_has_flag(call, "defaultToGlobal")))
         registry_answer(call, config_json(call));
 }
 
@@ -91,7 +91,7 @@ static json_t *mode_json(const struct registry_call *call) {
 }
 
 void registry_get_mode(struct registry_call *call) {
-    if (has_setting(call, "mode", REGISTRY_NO_MODE, registry_asks(call, "defaultToGlobal")))
+    if (has_setting(call, "mode", REGISTRY_NO_MODE, registry_has_flag(call, "defaultToGlobal")))
         registry_answer(call, mode_json(call));
 }
 
@@ -110,7 +110,8 @@ void registry_put_mode(struct registry_call *call) {
         return registry_refuse(
             call, REGISTRY_INVALID_MODE,
             "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT");
-    if (strcmp(mode, "IMPORT") == 0 && !registry_asks(call, "force") && has_live_versions(call) &&
+    if (strcmp(mode, "IMPORT") == 0 && !registry_has_flag(call, "force") &&
+        has_live_versions(call) &&
         strcmp(registry_mode_in_force(call->model, call->subject), mode) != 0)
         return registry_refuse(call, REGISTRY_NOT_PERMITTED,
                                "Cannot import since found existing subjects; set force=true");

@@ -17,7 +17,7 @@ static void turn_sync(struct registry_store *self) {
     self->turn_ticket = broker_folder_sync(self->folder);
 }
 
-static void turn_pass(struct registry_store *self) {
+static void next_turn_begin(struct registry_store *self) {
     if (self->turn || self->is_writing || rt_list_is_empty(&self->turns)) return;
     self->turn = rt_container_of(rt_list_pop_front(&self->turns), struct registry_wait, link);
     self->token = 0;
@@ -55,7 +55,7 @@ void registry_store_sync(struct registry_store *store, struct registry_wait *wai
 void registry_store_take_turn(struct registry_store *store, struct registry_wait *wait) {
     wait->store = store;
     rt_list_push_back(&store->turns, &wait->link);
-    turn_pass(store);
+    next_turn_begin(store);
 }
 
 void registry_store_leave(struct registry_wait *wait) {
@@ -67,7 +67,7 @@ void registry_store_leave(struct registry_wait *wait) {
     self->turn = NULL;
     self->turn_ticket = 0;
     broker_place_query_abandon(&self->query);
-    turn_pass(self);
+    next_turn_begin(self);
 }
 
 // WRITING
@@ -77,7 +77,7 @@ static void on_written(struct broker_folder_write *write, rt_err err) {
     self->is_writing = false;
     rt_arena_fini(&self->arena);
     if (!self->turn)
-        turn_pass(self);
+        next_turn_begin(self);
     else if (err == RT_EAGAIN)
         turn_sync(self);
     else

@@ -50,8 +50,8 @@ static const struct rocketmq_handler handlers[] = {
     {.code = PROTO_ROCKETMQ_PULL, .handle = rocketmq_on_pull},
     {.code = PROTO_ROCKETMQ_LITE_PULL, .handle = rocketmq_on_pull},
     {.code = PROTO_ROCKETMQ_POP, .handle = rocketmq_on_pop},
-    {.code = PROTO_ROCKETMQ_ACKNOWLEDGE, .handle = rocketmq_on_settle},
-    {.code = PROTO_ROCKETMQ_CHANGE_INVISIBLE_TIME, .handle = rocketmq_on_settle},
+    {.code = PROTO_ROCKETMQ_ACKNOWLEDGE, .handle = rocketmq_on_ack_or_hide},
+    {.code = PROTO_ROCKETMQ_CHANGE_INVISIBLE_TIME, .handle = rocketmq_on_ack_or_hide},
     {.code = PROTO_ROCKETMQ_GET_ASSIGNMENT, .handle = rocketmq_on_assignment},
     {.code = PROTO_ROCKETMQ_END_TRANSACTION, .handle = rocketmq_handle_verdict},
     {PROTO_ROCKETMQ_SEND_BACK, rocketmq_send_back_handle, .answers_only_success = true},
@@ -135,7 +135,7 @@ struct ports {
 
 // SETTINGS
 
-static rt_err space_parse(struct ports *ports, size_t index, struct rt_why *why) {
+static rt_err namespace_parse(struct ports *ports, size_t index, struct rt_why *why) {
     struct broker_endpoint *endpoint = &ports->endpoints[index];
     const struct rt_bytes path =
         endpoint->path.size ? endpoint->path : RT_BYTES_LITERAL("public/default");
@@ -177,7 +177,7 @@ static rt_err ports_parse(struct ports *ports, const struct broker_config *confi
         broker_endpoints_parse(settings->listeners, &syntax, ports->endpoints, &ports->count, why);
     if (!err) err = broker_endpoints_check(ports->endpoints, ports->count, config, why);
     if (err) return rt_why_prefix(why, err, "rocketmqListeners");
-    for (size_t i = 0; !err && i < ports->count; i++) err = space_parse(ports, i, why);
+    for (size_t i = 0; !err && i < ports->count; i++) err = namespace_parse(ports, i, why);
     if (err) return err;
     err = advertised_parse(ports, settings->advertised, why);
     return err ? rt_why_prefix(why, err, "rocketmqAdvertisedAddress") : RT_OK;

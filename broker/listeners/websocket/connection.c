@@ -36,7 +36,7 @@ static void on_over(struct rt_task *task) {
     conn->events->closed(conn);
 }
 
-static void finish(struct websocket_connection *conn) {
+static void conn_finish(struct websocket_connection *conn) {
     if (conn->is_over) return;
     conn->is_over = true;
     rt_timer_cancel(&conn->idle);
@@ -74,7 +74,7 @@ void websocket_connection_send_part(struct websocket_connection *conn, struct rt
     conn->is_in_message = true;
 }
 
-bool websocket_connection_sends(const struct websocket_connection *conn) {
+bool websocket_connection_may_send(const struct websocket_connection *conn) {
     return !conn->is_over && !conn->sent_close;
 }
 
@@ -105,7 +105,7 @@ void websocket_connection_close(struct websocket_connection *conn, enum websocke
 void websocket_connection_end(struct websocket_connection *conn, enum websocket_status status,
                               const char *reason) {
     websocket_connection_close(conn, status, reason);
-    finish(conn);
+    conn_finish(conn);
 }
 
 // INPUT
@@ -149,7 +149,7 @@ static bool memory_charge(struct websocket_connection *conn) {
 }
 
 // Returns the input that is left when the connection is paused.
-static struct rt_bytes consume(struct websocket_connection *conn, struct rt_bytes in) {
+static struct rt_bytes frames_parse(struct websocket_connection *conn, struct rt_bytes in) {
     struct websocket_event event;
     while (in.size && !conn->is_paused && !conn->is_over && !conn->parser.has_failed) {
         in = rt_bytes_skip(in, websocket_parser_feed(&conn->parser, in, &event));
@@ -158,11 +158,11 @@ static struct rt_bytes consume(struct websocket_connection *conn, struct rt_byte
     return conn->is_over || conn->parser.has_failed ? RT_BYTES(NULL, 0) : in;
 }
 
-static void received(struct rt_http_upgrade *upgrade, struct rt_bytes bytes) {
+static void on_received(struct rt_http_upgrade *upgrade, struct rt_bytes bytes) {
     struct websocket_connection *conn =
         rt_container_of(upgrade, struct websocket_connection, upgrade);
     conn->active_ns = rt_loop_now(conn->loop);
-    if (!conn->held.size) bytes = consume(conn, bytes);
+    if (!conn->held.size) bytes = frames_parse(conn, bytes);
     rt_buf_append(&conn->held, bytes);
     if (conn->is_over || memory_charge(conn)) return;
     websocket_connection_end(conn, WEBSOCKET_TRY_LATER, "The broker has no memory left");
@@ -175,7 +175,7 @@ static void on_later(struct rt_task *task) {
     if (conn->is_over) return on_over(task);
     conn->is_later = false;
     conn->held = (struct rt_buf){0};
-    rt_buf_append(&conn->held, consume(conn, rt_buf_bytes(&held)));
+    rt_buf_append(&conn->held, frames_parse(conn, rt_buf_bytes(&held)));
     rt_buf_fini(&held);
     (void)memory_charge(conn);  // what was held is charged already
 }
@@ -194,17 +194,17 @@ void websocket_connection_resume(struct websocket_connection *conn) {
     conn->is_later = true;
 }
 
-static void drained(struct rt_http_upgrade *upgrade) {
+static void on_drained(struct rt_http_upgrade *upgrade) {
     struct websocket_connection *conn =
         rt_container_of(upgrade, struct websocket_connection, upgrade);
     if (!conn->is_over && !conn->sent_close) conn->events->drained(conn);
 }
 
-static void gone(struct rt_http_upgrade *upgrade) {
+static void on_peer_gone(struct rt_http_upgrade *upgrade) {
     struct websocket_connection *conn =
         rt_container_of(upgrade, struct websocket_connection, upgrade);
     conn->is_lost |= !conn->sent_close;
-    finish(conn);
+    conn_finish(conn);
 }
 
 // TIME
@@ -218,7 +218,7 @@ static void on_ping(struct rt_timer *timer) {
 static void on_idle(struct rt_timer *timer) {
     struct websocket_connection *conn = rt_container_of(timer, struct websocket_connection, idle);
     uint64_t end_ns = conn->active_ns + conn->limits->idle_ns;
-    if (conn->sent_close) return finish(conn);
+    if (conn->sent_close) return conn_finish(conn);
     if (end_ns > rt_loop_now(conn->loop)) return rt_timer_at(timer, end_ns);
     conn->is_lost = true;  // unless it answers
     websocket_connection_close(conn, WEBSOCKET_GOING_AWAY, "Idle Timeout");
@@ -229,7 +229,7 @@ void websocket_connection_accept(struct websocket_connection *conn, struct rt_ht
                                  const struct websocket_connection_events *events) {
     char accept[WEBSOCKET_ACCEPT_SIZE] = "";
     *conn = (struct websocket_connection){
-        .upgrade = {.received = received, .drained = drained, .gone = gone},
+        .upgrade = {.received = on_received, .drained = on_drained, .gone = on_peer_gone},
         .request = request,
         .events = events,
         .limits = limits,
@@ -244,5 +244,5 @@ void websocket_connection_accept(struct websocket_connection *conn, struct rt_ht
     RT_IGNORE(websocket_accept_key(rt_http_header(request, "Sec-WebSocket-Key"), accept));
     rt_http_reply_header(request, "Sec-WebSocket-Accept", accept);
     rt_http_upgrade(request, "websocket", &conn->upgrade);
-    if (rt_http_peer_is_gone(request)) finish(conn);  // `gone` is not called for it any more
+    if (rt_http_peer_is_gone(request)) conn_finish(conn);  // `gone` is not called for it any more
 }

@@ -49,7 +49,8 @@ void websocket_connection_accept(struct websocket_connection *conn, struct rt_ht
 void websocket_connection_send(struct websocket_connection *conn, struct rt_bytes text);
 // Sends a fragment of a message. The next websocket_connection_send has the last one.
 void websocket_connection_send_part(struct websocket_connection *conn, struct rt_bytes text);
-bool websocket_connection_sends(const struct websocket_connection *conn);  // false once it closes
+bool websocket_connection_may_send(
+    const struct websocket_connection *conn);  // false once it closes
 bool websocket_connection_is_full(const struct websocket_connection *conn);
 // After `closed`: whether the peer has gone or fallen silent without a close frame, or has closed
 // because of an error of its own or a message that is too large for it.

@@ -73,7 +73,7 @@ static void on_ack_timer(struct rt_timer *timer) {
     struct consumer *self = rt_container_of(timer, struct consumer, ack_timer);
     uint64_t until_ns = rt_loop_now(self->session.conn.loop) - self->ack_timeout_ns;
     struct broker_message_id id;
-    while (websocket_delivered_take_first(&self->delivered, until_ns, &id)) {
+    while (websocket_delivered_pop_expired(&self->delivered, until_ns, &id)) {
         if (!self->pulls) self->room++;
         broker_subscriber_give_back(self->subscriber, &id);
     }
@@ -104,7 +104,7 @@ static bool delivery_waits(struct consumer *self) {
 
 // Skips a message that is too large. A subscription keeps it for other consumers. A reader would
 // never know that it has missed one, so it is closed, and may resume after the id.
-static void too_large_leave(struct consumer *self, const struct broker_message *message) {
+static void too_large_handle(struct consumer *self, const struct broker_message *message) {
     struct rt_buf reason = {0};
     if (!self->has_left_out)
         rt_log_warn("websocket",
@@ -182,7 +182,7 @@ static void message_send(struct consumer *self, const struct broker_message *mes
                          struct rt_buf *text) {
     struct websocket_connection *conn = &self->session.conn;
     if (message->is_damaged) return;
-    if (message->is_too_large) return too_large_leave(self, message);
+    if (message->is_too_large) return too_large_handle(self, message);
     self->room--;
     if (!self->is_reader)
         websocket_delivered_add(&self->delivered, &message->id, rt_loop_now(conn->loop));
@@ -193,7 +193,7 @@ static void message_send(struct consumer *self, const struct broker_message *mes
     role->paced_ns += size * SHORT_NS_PER_BYTE;
 }
 
-static void holding_limit(struct consumer *self) {
+static void held_bytes_limit(struct consumer *self) {
     size_t held = self->session.role->held_bytes, limit = budget_of(self)->limit_bytes;
     broker_subscriber_set_queue_bytes(self->subscriber, held > limit / 16 ? 0 : QUEUE_BYTES);
     if (held > limit / 4 && broker_subscriber_held_bytes(self->subscriber) > SMALL_BYTES)
@@ -205,7 +205,7 @@ static void holding_limit(struct consumer *self) {
 static bool next_send(struct consumer *self, struct rt_buf *text) {
     struct websocket_connection *conn = &self->session.conn;
     rt_buf_clear(text);
-    if (!websocket_connection_sends(conn)) return false;
+    if (!websocket_connection_may_send(conn)) return false;
     if (self->unfinished.payload.size) {
         fragment_send(self, text);
         return true;
@@ -243,7 +243,7 @@ static void deliver(struct consumer *self) {
     bool has_turn = rt_account_work_begin(account, loop), is_done = has_turn && messages_send(self);
     if (has_turn) rt_account_work_end(account, loop);
     if (!is_done) rt_account_await_turn(account, loop, &self->turn, on_turn);
-    holding_limit(self);
+    held_bytes_limit(self);
     ack_timer_arm(self);
 }
 
@@ -269,7 +269,7 @@ static void on_drained(struct websocket_connection *conn) {
 // have sent that batch in another form, where the index is another message. A negative
 // acknowledgement of it has no effect, because the broker has delivered the message again already.
 static void acknowledge(struct consumer *self, struct broker_message_id id, bool is_negative) {
-    bool is_known = websocket_delivered_take(&self->delivered, &id);
+    bool is_known = websocket_delivered_remove(&self->delivered, &id);
     if (!is_known && id.partition > 0) id.source = (uint32_t)id.partition;
     if (!self->pulls) self->room++;
     bool is_whole = id.batch_index < 0 || (id.batch_index == 0 && id.batch_size == 1);
@@ -280,8 +280,8 @@ static void acknowledge(struct consumer *self, struct broker_message_id id, bool
         broker_subscriber_ack(self->subscriber, &id, NULL);
 }
 
-static void unsubscribed(struct broker_handle_call *call,
-                         const struct broker_handle_result *result) {
+static void on_unsubscribed(struct broker_handle_call *call,
+                            const struct broker_handle_result *result) {
     struct consumer *self = rt_container_of(call, struct consumer, unsubscribe);
     self->is_unsubscribing = false;
     if (rt_timer_is_armed(&self->timeout)) rt_timer_after(&self->timeout, 0);
@@ -292,7 +292,7 @@ static void unsubscribed(struct broker_handle_call *call,
 static void unsubscribe(struct consumer *self) {
     if (self->is_unsubscribing) return;
     self->is_unsubscribing = true;
-    self->unsubscribe.done = unsubscribed;
+    self->unsubscribe.done = on_unsubscribed;
     broker_subscriber_unsubscribe(self->subscriber, &self->unsubscribe);
 }
 
@@ -303,7 +303,8 @@ static void id_refuse(struct consumer *self, const struct websocket_command *com
                                "The messageId is missing or not valid Base64");
 }
 
-static void consumer_command(struct consumer *self, const struct websocket_command *command) {
+static void consumer_command_handle(struct consumer *self,
+                                    const struct websocket_command *command) {
     switch (command->type) {
     case WEBSOCKET_ACK:
     case WEBSOCKET_NEGATIVE_ACK:
@@ -326,7 +327,7 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes text) {
     struct websocket_command command;
     if (websocket_command_parse(text, &command))
         return websocket_session_fail(&self->session, WEBSOCKET_BAD_JSON);
-    if (!self->is_reader) return consumer_command(self, &command);
+    if (!self->is_reader) return consumer_command_handle(self, &command);
     if (command.type == WEBSOCKET_IS_END_OF_TOPIC) return end_of_topic_reply(self);
     self->room++;
     deliver(self);

@@ -26,7 +26,7 @@ void websocket_delivered_add(struct websocket_delivered **table, const struct br
     HASH_ADD(hh, *table, key, sizeof(item->key), item);
 }
 
-bool websocket_delivered_take(struct websocket_delivered **table, struct broker_message_id *id) {
+bool websocket_delivered_remove(struct websocket_delivered **table, struct broker_message_id *id) {
     struct websocket_delivered *item = find(*table, id);
     if (!item) return false;
     // A filter has sent the batch again in another form, where this index is another message.
@@ -37,8 +37,8 @@ bool websocket_delivered_take(struct websocket_delivered **table, struct broker_
     return true;
 }
 
-bool websocket_delivered_take_first(struct websocket_delivered **table, uint64_t until_ns,
-                                    struct broker_message_id *id) {
+bool websocket_delivered_pop_expired(struct websocket_delivered **table, uint64_t until_ns,
+                                     struct broker_message_id *id) {
     struct websocket_delivered *first = *table;  // uthash keeps the order of insertion
     if (!first || first->since_ns > until_ns) return false;
     *id = first->id;

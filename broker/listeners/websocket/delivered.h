@@ -22,10 +22,10 @@ struct websocket_delivered {
 void websocket_delivered_add(struct websocket_delivered **table, const struct broker_message_id *id,
                              uint64_t now_ns);
 // Removes the message and completes its id. Returns false if it is not known.
-bool websocket_delivered_take(struct websocket_delivered **table, struct broker_message_id *id);
+bool websocket_delivered_remove(struct websocket_delivered **table, struct broker_message_id *id);
 // Removes the message that was delivered first, if that was not after `until_ns`.
-bool websocket_delivered_take_first(struct websocket_delivered **table, uint64_t until_ns,
-                                    struct broker_message_id *id);
+bool websocket_delivered_pop_expired(struct websocket_delivered **table, uint64_t until_ns,
+                                     struct broker_message_id *id);
 void websocket_delivered_clear(struct websocket_delivered **table);
 
 #endif

@@ -124,8 +124,8 @@ static int refuse(struct rt_why *why, int error, const char *text) {
     return error;
 }
 
-static int members_take(const json_t *object, struct rt_arena *arena,
-                        struct websocket_publish *publish, struct rt_why *why) {
+static int members_parse(const json_t *object, struct rt_arena *arena,
+                         struct websocket_publish *publish, struct rt_why *why) {
     struct broker_message *payload = &publish->payload;
     const json_t *data = json_object_get(object, "payload");
     struct rt_buf bytes = {0};
@@ -156,7 +156,7 @@ int websocket_publish_parse(struct rt_bytes text, struct rt_arena *arena,
     if (rt_json_parse_content(text, &object, why)) return WEBSOCKET_BAD_JSON;
     publish->context = string_of(arena, json_object_get(object, "context"));
     int error = json_is_object(object)
-                    ? members_take(object, arena, publish, why)
+                    ? members_parse(object, arena, publish, why)
                     : refuse(why, WEBSOCKET_BAD_JSON, "Failed to de-serialize from JSON");
     json_decref(object);
     return error;
@@ -173,7 +173,7 @@ static enum websocket_command_type type_of(const char *name) {
     return WEBSOCKET_ACK;
 }
 
-static void id_take(const char *text, struct websocket_command *command) {
+static void message_id_read(const char *text, struct websocket_command *command) {
     struct rt_buf bytes = {0};
     command->has_id = text && !websocket_id_parse(text, &command->id);
     command->has_base64 = command->has_id || (text && !rt_base64_decode(rt_bytes_of(text), &bytes));
@@ -189,7 +189,7 @@ rt_err websocket_command_parse(struct rt_bytes text, struct websocket_command *c
     bool is_valid =
         json_is_object(object) && (!permits || json_is_null(permits) || json_is_integer(permits));
     command->type = type_of(json_string_value(json_object_get(object, "type")));
-    id_take(json_string_value(json_object_get(object, "messageId")), command);
+    message_id_read(json_string_value(json_object_get(object, "messageId")), command);
     command->permits = json_integer_value(permits);
     command->has_permits = json_is_integer(permits) && command->permits >= 0;
     json_decref(object);

@@ -111,7 +111,7 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes message) 
     websocket_connection_pause(conn);
 }
 
-static void has_room(struct broker_writer_owner *owner) {
+static void on_capacity(struct broker_writer_owner *owner) {
     struct producer *self = rt_container_of(owner, struct producer, owner);
     struct rt_buf waiting = self->waiting;
     self->waiting = (struct rt_buf){0};
@@ -198,7 +198,7 @@ struct websocket_session *websocket_producer_new(const struct websocket_opening 
     struct producer *self = RT_NEW(struct producer);
     self->session.kind = &kind;
     self->owner.opened = on_opened;
-    self->owner.has_room = has_room;
+    self->owner.has_room = on_capacity;
     self->owner.ended = on_ended;
     self->refuses_when_full = options.batches && websocket_query_text(&query, "maxPendingMessages");
     self->writer = broker_writer_open(opening->service, opening->user, &options, &self->owner);

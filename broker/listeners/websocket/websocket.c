@@ -18,7 +18,7 @@ struct broker_websockets {
     struct rt_task *closed;
 };
 
-static void maybe_closed(struct broker_websockets *sockets) {
+static void close_if_done(struct broker_websockets *sockets) {
     if (!sockets->closed || sockets->session_count) return;
     assert(rt_list_is_empty(&sockets->sessions));
     rt_defer(sockets->service->loop, sockets->closed);
@@ -28,7 +28,7 @@ static void maybe_closed(struct broker_websockets *sockets) {
 // ROLES
 
 // Returns NULL if the role may have no more WebSockets.
-static struct websocket_role *role_enter(struct broker_websockets *sockets, const char *given) {
+static struct websocket_role *role_acquire(struct broker_websockets *sockets, const char *given) {
     struct websocket_role *role = NULL;
     const char *name = given ? given : "";
     size_t size = strlen(name);
@@ -47,7 +47,7 @@ static struct websocket_role *role_enter(struct broker_websockets *sockets, cons
     return role;
 }
 
-static void role_leave(struct broker_websockets *sockets, struct websocket_role *role) {
+static void role_release(struct broker_websockets *sockets, struct websocket_role *role) {
     sockets->session_count--;
     if (--role->sockets) return;
     HASH_DEL(sockets->roles, role);
@@ -60,11 +60,11 @@ static void session_free(struct rt_task *task) {
     struct websocket_session *session = rt_container_of(task, struct websocket_session, closed);
     struct broker_websockets *sockets = session->sockets;
     rt_list_remove(&session->link);
-    role_leave(sockets, session->role);
+    role_release(sockets, session->role);
     broker_tenant_uses_end(&session->tenant);
     rt_account_drop(session->account);
     session->kind->release(session);
-    maybe_closed(sockets);
+    close_if_done(sockets);
 }
 
 static void session_close(struct websocket_session *session) {
@@ -167,13 +167,13 @@ bool websocket_session_opened(struct websocket_session *session,
 }
 
 // Returns NULL if the role may have no more WebSockets.
-static struct websocket_role *principal_enter(struct broker_websockets *sockets,
-                                              const struct broker_principal *principal) {
+static struct websocket_role *principal_role_acquire(struct broker_websockets *sockets,
+                                                     const struct broker_principal *principal) {
     struct rt_buf name = {0};
-    if (broker_principal_is_superuser(principal)) return role_enter(sockets, NULL);
+    if (broker_principal_is_superuser(principal)) return role_acquire(sockets, NULL);
     rt_buf_print(&name, "role %s", principal->role ? principal->role : "");
     rt_buf_append(&name, RT_BYTES("", 1));
-    struct websocket_role *role = role_enter(sockets, (const char *)name.data);
+    struct websocket_role *role = role_acquire(sockets, (const char *)name.data);
     rt_buf_fini(&name);
     return role;
 }
@@ -201,7 +201,7 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
                          const struct broker_websocket_target *target,
                          const struct broker_principal *principal) {
     struct rt_why why = {{0}};
-    struct websocket_role *role = principal_enter(sockets, principal);
+    struct websocket_role *role = principal_role_acquire(sockets, principal);
     if (!role)
         return rt_http_reply_reason(request, 503,
                                     "The broker or this role has the maximum number of WebSockets "
@@ -209,7 +209,7 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
     struct broker_tenant_uses tenant = {0};
     if (!tenant_admits(sockets, target, &tenant)) {
         rt_http_reply_reason(request, 429, broker_tenant_has_no_connections);
-        return role_leave(sockets, role);
+        return role_release(sockets, role);
     }
     const struct websocket_opening opening = {sockets->service, &target->user, role, request,
                                               target};
@@ -219,7 +219,7 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
     if (!session) {
         refuse(request, 400, "Invalid query params: ", why.text);
         broker_tenant_uses_end(&tenant);
-        return role_leave(sockets, role);
+        return role_release(sockets, role);
     }
     rt_http_upgrade_expect(request);
     session->role = role;
@@ -276,5 +276,5 @@ void broker_websockets_dismiss(struct broker_websockets *sockets, const char *wh
 void broker_websockets_close(struct broker_websockets *sockets, struct rt_task *closed) {
     sockets->closed = closed;
     broker_websockets_dismiss(sockets, "The broker is stopping");
-    maybe_closed(sockets);
+    close_if_done(sockets);
 }

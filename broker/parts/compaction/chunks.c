@@ -38,8 +38,8 @@ static void begun_free(struct broker_chunks *chunks, struct broker_begun *begun)
     rt_free(begun);
 }
 
-static void overflow_note(struct broker_chunks *chunks, struct rt_bytes id, uint64_t number,
-                          bool is_first, bool is_last) {
+static void overflow_record(struct broker_chunks *chunks, struct rt_bytes id, uint64_t number,
+                            bool is_first, bool is_last) {
     struct broker_begun *begun = begun_find(chunks, id);
     if (is_last && !is_first && !begun) (void)broker_ordinal_set_add(&chunks->headless, number);
     if (is_last && begun) begun_free(chunks, begun);
@@ -63,7 +63,7 @@ bool broker_chunks_add(struct broker_chunks *chunks, struct rt_bytes id, uint64_
     if (item) item->has_first |= is_first;
     size_t size = NUMBER_BYTES + (item ? 0 : ITEM_BYTES + 2 * id.size);
     if (!(item && is_last) && chunks->bytes + size > BROKER_CHUNKS_BYTES_MAX) {
-        if (!item) overflow_note(chunks, id, number, is_first, is_last);
+        if (!item) overflow_record(chunks, id, number, is_first, is_last);
         return false;
     }
     chunks->bytes += size;
@@ -87,7 +87,8 @@ bool broker_chunks_is_headless(const struct broker_chunks *chunks, uint64_t numb
 
 // Keeps all chunks of a message if its last chunk is kept. Any copy of the last chunk may be the
 // survivor.
-static void fate_share(const struct broker_chunked *item, struct broker_ordinal_set *kept) {
+static void chunks_keep_together(const struct broker_chunked *item,
+                                 struct broker_ordinal_set *kept) {
     const uint64_t *numbers = (const uint64_t *)(const void *)item->numbers.data;
     size_t count = item->numbers.size / sizeof(*numbers);
     bool is_kept = !item->has_last;
@@ -101,7 +102,7 @@ void broker_chunks_finish(struct broker_chunks *chunks, struct broker_ordinal_se
     while (chunks->all) {
         struct broker_chunked *item = chunks->all;
         chunks->all = item->next;
-        fate_share(item, kept);
+        chunks_keep_together(item, kept);
         rt_buf_fini(&item->id);
         rt_buf_fini(&item->numbers);
         rt_free(item);

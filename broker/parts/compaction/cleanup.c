@@ -22,8 +22,8 @@ static bool records_open(struct broker_cleanup *self, const struct broker_entry_
 // FINDING THE SURVIVORS
 
 // Returns whether the last chunk of its message decides about the entry.
-static bool chunk_note(struct broker_cleanup *self, struct rt_bytes entry, uint64_t number,
-                       struct broker_chunks *chunks) {
+static bool chunk_record(struct broker_cleanup *self, struct rt_bytes entry, uint64_t number,
+                         struct broker_chunks *chunks) {
     struct broker_entry_messages *messages = &self->messages;
     return !broker_entry_messages_read(messages, entry) && messages->is_chunk &&
            broker_chunks_add(chunks, messages->chunked, number, messages->is_first_chunk,
@@ -31,14 +31,15 @@ static bool chunk_note(struct broker_cleanup *self, struct rt_bytes entry, uint6
            !messages->is_last_chunk;
 }
 
-void broker_cleanup_look_at(struct broker_cleanup *self, struct rt_bytes entry, uint64_t *number,
-                            struct broker_survivors *survivors, struct broker_chunks *chunks) {
+void broker_cleanup_index_keys(struct broker_cleanup *self, struct rt_bytes entry, uint64_t *number,
+                               struct broker_survivors *survivors, struct broker_chunks *chunks) {
     struct broker_entry_facts facts;
     struct broker_records records;
     struct proto_kafka_record record;
     if (broker_entry_facts(entry, &facts)) return;
     bool is_first_pass = survivors->passes == 1;
-    bool follows = is_first_pass && facts.is_chunk && chunk_note(self, entry, *number + 1, chunks);
+    bool follows =
+        is_first_pass && facts.is_chunk && chunk_record(self, entry, *number + 1, chunks);
     if (!records_open(self, &facts, &records)) {
         ++*number;
         if (is_first_pass && !follows) (void)broker_ordinal_set_add(&survivors->kept, *number);
@@ -153,7 +154,7 @@ static void broker_metadata_write(const struct broker_cleanup *self, struct sele
     rt_write_bytes(&w, RT_BYTES(memory, added.written));
 }
 
-static void oldest_note(int64_t *oldest_ms, int64_t time_ms) {
+static void oldest_update(int64_t *oldest_ms, int64_t time_ms) {
     if (!*oldest_ms || time_ms < *oldest_ms) *oldest_ms = time_ms;
 }
 
@@ -161,11 +162,11 @@ static void summary_add(struct broker_cleanup *self, const struct selection *sel
                         size_t size) {
     struct broker_cleanup_summary *summary = &self->summary;
     int64_t published_ms = published_ms_of(selection);
-    oldest_note(&summary->oldest_ms, published_ms);
+    oldest_update(&summary->oldest_ms, published_ms);
     if (published_ms > self->now_ms) published_ms = self->now_ms;  // by the clock of a producer
     if (published_ms > summary->newest_ms) summary->newest_ms = published_ms;
     if (selection->tombstones && !selection->keeps_expired_tombstone)  // else no run is due for it
-        oldest_note(&summary->oldest_tombstone_ms, selection->compacted_at_ms);
+        oldest_update(&summary->oldest_tombstone_ms, selection->compacted_at_ms);
     if (!summary->first_entry_bytes) summary->first_entry_bytes = (int64_t)size;
 }
 

@@ -41,8 +41,8 @@ struct broker_cleanup {
 };
 
 // In both passes, `*number` counts the records.
-void broker_cleanup_look_at(struct broker_cleanup *self, struct rt_bytes entry, uint64_t *number,
-                            struct broker_survivors *survivors, struct broker_chunks *chunks);
+void broker_cleanup_index_keys(struct broker_cleanup *self, struct rt_bytes entry, uint64_t *number,
+                               struct broker_survivors *survivors, struct broker_chunks *chunks);
 
 struct broker_cleanup_input {
     struct rt_bytes entry;

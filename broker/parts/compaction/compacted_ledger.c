@@ -18,8 +18,8 @@ void broker_compacted_drop(struct broker_compacted *compacted) {
 
 // SEARCHING
 
-static void mark_add(struct broker_compacted *self, struct proto_ml_position position,
-                     int64_t index) {
+static void search_hint_add(struct broker_compacted *self, struct proto_ml_position position,
+                            int64_t index) {
     self->marks[self->next_mark] = (struct broker_compacted_mark){position, index};
     self->next_mark = (self->next_mark + 1) % BROKER_COMPACTED_MARKS;
     if (self->mark_count < BROKER_COMPACTED_MARKS) self->mark_count++;
@@ -37,7 +37,7 @@ struct reading {
 };
 
 // Narrows the search by what is known from earlier reads.
-static void marks_use(struct reading *reading) {
+static void search_hints_apply(struct reading *reading) {
     const struct broker_compacted *compacted = reading->compacted;
     for (unsigned i = 0; i < compacted->mark_count; i++) {
         const struct broker_compacted_mark *mark = &compacted->marks[i];
@@ -50,7 +50,7 @@ static void marks_use(struct reading *reading) {
     }
 }
 
-static void finish(struct reading *reading, rt_err err) {
+static void reading_finish(struct reading *reading, rt_err err) {
     struct managed_read *into = reading->into;
     managed_read_done_fn *done = reading->done;
     ledger_read_fini(&reading->read);
@@ -61,7 +61,7 @@ static void finish(struct reading *reading, rt_err err) {
     done(into, err == RT_ENOTFOUND ? RT_EUNREACHABLE : err);
 }
 
-static void search(struct reading *reading);
+static void search_continue(struct reading *reading);
 
 static void on_probe(struct ledger_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
@@ -70,14 +70,14 @@ static void on_probe(struct ledger_read *read, rt_err err) {
     if (!err)
         err =
             broker_compacted_decode(rt_slice_bytes(read->entries[0].payload), &position, &message);
-    if (err) return finish(reading, err);
-    mark_add(reading->compacted, position, read->first);
+    if (err) return reading_finish(reading, err);
+    search_hint_add(reading->compacted, position, read->first);
     if (broker_position_compare(position, reading->wanted) < 0)
         reading->low = read->first + 1;
     else
         reading->high = read->first;
     ledger_read_fini(read);
-    search(reading);
+    search_continue(reading);
 }
 
 // READING
@@ -86,7 +86,7 @@ static struct rt_budget *budget_of(const struct broker_compacted *compacted) {
     return rt_flight_budget(compacted->context->loop, compacted->account);
 }
 
-static rt_err entries_take(struct reading *reading) {
+static rt_err entries_decode(struct reading *reading) {
     const struct ledger_read *from = &reading->read;
     struct managed_read *into = reading->into;
     into->entries = rt_alloc_zero(from->count, sizeof(*into->entries));
@@ -106,18 +106,18 @@ static rt_err entries_take(struct reading *reading) {
                              budget_of(reading->compacted));
     }
     const struct managed_entry *last = &into->entries[into->count - 1];
-    mark_add(reading->compacted, last->position, from->first + from->count - 1);
+    search_hint_add(reading->compacted, last->position, from->first + from->count - 1);
     return RT_OK;
 }
 
 static void on_read(struct ledger_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
-    if (!err) err = entries_take(reading);
+    if (!err) err = entries_decode(reading);
     if (err) managed_read_fini(reading->into);
-    finish(reading, err);
+    reading_finish(reading, err);
 }
 
-static void search(struct reading *reading) {
+static void search_continue(struct reading *reading) {
     bool is_found = reading->low >= reading->high;
     int64_t at = is_found ? reading->high : reading->low + (reading->high - reading->low) / 2;
     reading->read = (struct ledger_read){.first = at, .count_max = 1};
@@ -154,7 +154,7 @@ void broker_compacted_read_at(struct broker_compacted *compacted, struct managed
     struct reading *reading = reading_new(compacted, read, done);
     assert(index < compacted->count);
     reading->low = reading->high = index;
-    search(reading);
+    search_continue(reading);
 }
 
 void broker_compacted_read_from(struct broker_compacted *compacted, struct managed_read *read,
@@ -163,8 +163,8 @@ void broker_compacted_read_from(struct broker_compacted *compacted, struct manag
     assert(broker_position_compare(position, compacted->last) <= 0);
     reading->wanted = position;
     reading->high = compacted->count - 1;
-    marks_use(reading);
-    search(reading);
+    search_hints_apply(reading);
+    search_continue(reading);
 }
 
 // OPENING. The last entry is read as well, because readers ask for the last message id.

@@ -19,7 +19,7 @@ static const struct rt_bytes ledger_number = {(const uint8_t *)BROKER_COMPACTION
 
 static void retry_fire(struct rt_timer *timer);
 
-static struct broker_compaction *part_get(struct broker_topic *topic) {
+static struct broker_compaction *compaction_ensure(struct broker_topic *topic) {
     struct broker_compaction *self = broker_compaction_of(topic);
     if (self) return self;
     self = RT_NEW(struct broker_compaction);
@@ -81,7 +81,7 @@ static void on_open(struct broker_compacted_open *open, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void on_named_checked(struct broker_ownership_check *check, rt_err err) {
+static void on_ownership_checked(struct broker_ownership_check *check, rt_err err) {
     struct broker_compaction *self = rt_container_of(check, struct broker_compaction, check);
     struct broker_topic *topic = self->part.topic;
     if (err) return on_open(&self->open, err);
@@ -89,18 +89,20 @@ static void on_named_checked(struct broker_ownership_check *check, rt_err err) {
                           topic->account, &self->open, check->ledger, on_open);
 }
 
-static void named_open(struct broker_compaction *self) {
+static void current_ledger_open(struct broker_compaction *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_opening = true;
     broker_topic_hold(topic);
-    self->check = (struct broker_ownership_check){
-        .topic = topic, .ledger = self->named, .accepts_unnamed = true, .done = on_named_checked};
+    self->check = (struct broker_ownership_check){.topic = topic,
+                                                  .ledger = self->named,
+                                                  .accepts_unnamed = true,
+                                                  .done = on_ownership_checked};
     broker_ownership_check(&self->check);
 }
 
 static void retry_fire(struct rt_timer *timer) {
     struct broker_compaction *self = rt_container_of(timer, struct broker_compaction, retry);
-    if (self->named >= 0 && !self->compacted && !self->is_opening) named_open(self);
+    if (self->named >= 0 && !self->compacted && !self->is_opening) current_ledger_open(self);
 }
 
 // FORMER LEDGERS are deleted if the topic's property lists them and the cursor does not name them.
@@ -156,7 +158,7 @@ static void on_former_checked(struct broker_ownership_check *check, rt_err err) 
                   on_deleted);
 }
 
-static void forget(struct broker_compaction *self, int64_t id) {
+static void ledger_discard(struct broker_compaction *self, int64_t id) {
     struct broker_topic *topic = self->part.topic;
     if (id < 0) return;
     struct deletion *deletion = RT_NEW(struct deletion);
@@ -168,7 +170,7 @@ static void forget(struct broker_compaction *self, int64_t id) {
     broker_ownership_check(&deletion->check);
 }
 
-static void clean(struct broker_compaction *self) {
+static void leftovers_clean(struct broker_compaction *self) {
     struct rt_bytes ids = broker_compaction_ledgers(self->part.topic);
     int64_t id = -1;
     if (!ids.size || self->is_cleaning) return;
@@ -179,7 +181,7 @@ static void clean(struct broker_compaction *self) {
         bool is_digit = i < ids.size && ids.data[i] >= '0' && ids.data[i] <= '9';
         if (is_digit && id < INT64_MAX / 20) id = 10 * (id < 0 ? 0 : id) + (ids.data[i] - '0');
         if (is_digit) continue;
-        if (id != self->named) forget(self, id);
+        if (id != self->named) ledger_discard(self, id);
         id = -1;
     }
     if (--self->deletions == 0) deletions_end(self);
@@ -209,7 +211,7 @@ void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const
     self->adoption = NULL;
     if (adoption) adoption->done(adoption, err);
     if (topic->state == BROKER_TOPIC_READY) {
-        clean(self);
+        leftovers_clean(self);
         broker_topic_wake(topic);
         if (self->replaces_log && !err) broker_topic_trim(topic);
     }
@@ -221,10 +223,10 @@ static void on_stored(struct managed_op *op, rt_err err) {
     struct broker_compaction *self = rt_container_of(op, struct broker_compaction, op);
     const struct broker_compaction_run *run = self->run;
     self->is_storing = false;
-    if (self->is_deleted) forget(self, run->output.id);
+    if (self->is_deleted) ledger_discard(self, run->output.id);
     if (err) return broker_compaction_run_end(self, err, "The cursor could not be stored");
     // The topic's property does not list a ledger that a client has written, so it is deleted here.
-    if (self->is_external && self->named != run->output.id) forget(self, self->named);
+    if (self->is_external && self->named != run->output.id) ledger_discard(self, self->named);
     if (self->cursor) self->named = run->output.id;
     self->kept = run->stream.end;
     self->has_needed_tombstone = run->cleanup.has_needed_tombstone;
@@ -265,7 +267,7 @@ static void on_new_open(struct broker_compacted_open *open, rt_err err) {
     self->is_opening = false;
     if (!err && !self->cursor) {
         broker_compacted_drop(open->compacted);
-        if (self->is_deleted) forget(self, self->run->output.id);
+        if (self->is_deleted) ledger_discard(self, self->run->output.id);
         err = RT_ECANCELED;
     }
     if (err) return broker_compaction_run_end(self, err, "The new ledger could not be opened");
@@ -289,19 +291,19 @@ static void stats_add(struct broker_compaction_stats *stats,
     stats->latency_us += run->output.latency_us;
 }
 
-void broker_compaction_take(struct broker_compaction *self) {
+void broker_compaction_adopt_output(struct broker_compaction *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_opening = true;
     broker_compacted_open(&topic->topics->storage->context, managed_ledger_spans(topic->log),
                           topic->account, &self->open, self->run->output.id, on_new_open);
 }
 
-static void on_run(struct broker_compaction_run *run, rt_err err) {
+static void on_run_done(struct broker_compaction_run *run, rt_err err) {
     struct broker_topic *topic = run->stream.topic;
     struct broker_compaction *self = broker_compaction_of(topic);
     stats_add(&self->stats, run, rt_loop_now(topic->loop) - run->began_ns);
     if (err || run->output.id < 0) return broker_compaction_run_end(self, err, rt_err_text(err));
-    broker_compaction_take(self);
+    broker_compaction_adopt_output(self);
 }
 
 // Like broker_cleanup_plan, by Pulsar's rules.
@@ -362,9 +364,9 @@ static void run_begin(struct broker_compaction *self) {
     run->stream.cursor = self->cursor;
     if (self->compacted) run->stream.former = broker_compacted_hold(self->compacted);
     run->key_bytes_max = broker_compaction_key_bytes(topic->topics);
-    run->has_partners = replication_has_partners(topic);
+    run->has_partners = replication_has_peers(topic);
     memcpy(run->settled, self->settled, sizeof(run->settled));
-    run->done = on_run;
+    run->done = on_run_done;
     broker_compaction_run_begin(run);
 }
 
@@ -412,7 +414,7 @@ static void advance(struct broker_compaction *self) {
     run_begin(self);
 }
 
-void broker_compaction_run_now(struct broker_compaction *self) {
+void broker_compaction_begin_turn(struct broker_compaction *self) {
     broker_topic_hold(self->part.topic);
     self->is_due = true;
     advance(self);
@@ -420,7 +422,7 @@ void broker_compaction_run_now(struct broker_compaction *self) {
 
 rt_err broker_compaction_start(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY) return RT_EAGAIN;
-    struct broker_compaction *self = part_get(topic);
+    struct broker_compaction *self = compaction_ensure(topic);
     if (self->stats.status == BROKER_COMPACTION_RUNNING) return RT_EBUSY;
     self->stats.status = BROKER_COMPACTION_RUNNING;
     broker_compaction_queue(self);
@@ -442,7 +444,7 @@ bool broker_compaction_is_due(const struct broker_topic *topic) {
 static void on_subscription_open(struct broker_subscription *subscription) {
     size_t count;
     if (!subscription->is_system) return;
-    struct broker_compaction *self = part_get(subscription->topic);
+    struct broker_compaction *self = compaction_ensure(subscription->topic);
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(subscription->cursor, &count);
     self->cursor = subscription;
@@ -457,7 +459,7 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     if (self->named < 0) return;
     // After a crash of 0.4 or of Apache's broker the record may name an earlier ledger.
     managed_cursor_pin_numbers(subscription->cursor);
-    named_open(self);
+    current_ledger_open(self);
 }
 
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
@@ -471,11 +473,11 @@ static void before_subscription_close(struct broker_subscription *subscription, 
     self->replaces_log = false;
     self->summary = (struct broker_cleanup_summary){0};
     compacted_set(self, NULL);
-    forget(self, self->named);
+    ledger_discard(self, self->named);
     self->named = -1;
 }
 
-const char *broker_compaction_protects(const struct broker_subscription *subscription) {
+const char *broker_compaction_refusal_reason(const struct broker_subscription *subscription) {
     if (!subscription->is_system || !broker_compaction_replaces_log(subscription->topic))
         return NULL;
     return "The subscription __compaction has the only copy of compacted messages. Truncate the "
@@ -485,7 +487,7 @@ const char *broker_compaction_protects(const struct broker_subscription *subscri
 static bool reject_consumer(const struct broker_subscription *subscription,
                             const struct broker_consumer *consumer,
                             enum broker_subscription_type type, struct broker_refusal *refusal) {
-    const char *why = broker_compaction_protects(subscription);
+    const char *why = broker_compaction_refusal_reason(subscription);
     (void)consumer;
     (void)type;
     if (why) *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
@@ -498,13 +500,13 @@ static void on_settings_change(struct broker_topic *topic) {
     struct broker_compaction *self = broker_compaction_of(topic);
     bool is_cleanup = broker_cleanup_is_on(topic);
     if (!self && !is_on(topic) && !is_cleanup && !broker_compaction_ledgers(topic).size) return;
-    if (!self) self = part_get(topic);
+    if (!self) self = compaction_ensure(topic);
     if (is_on(topic)) cursor_create(self);
     if (self->run && self->run->is_cleanup &&
         !broker_cleanup_is_current(topic, &self->run->cleanup))
         broker_compaction_run_cancel(self->run);
     broker_compaction_follow_policy(self);
-    if (!self->run && !self->is_due) clean(self);
+    if (!self->run && !self->is_due) leftovers_clean(self);
 }
 
 static void on_topic_close(struct broker_part *part, bool deletes) {
@@ -561,4 +563,4 @@ const struct broker_part_kind broker_part_compaction = {
     .limit_trim = limit_trim,
     .last_discardable_entry = last_discardable_entry,
     .is_dispatch_paused = broker_compaction_waits,
-    .override_read = broker_compaction_reads};
+    .override_read = broker_compaction_try_read};

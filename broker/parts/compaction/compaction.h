@@ -97,20 +97,20 @@ bool broker_compaction_replaces_log(const struct broker_topic *topic);
 void broker_compaction_pass_replaced(struct broker_subscription *subscription);
 
 // Returns why clients and operators may neither move nor delete the subscription, or NULL.
-const char *broker_compaction_protects(const struct broker_subscription *subscription);
+const char *broker_compaction_refusal_reason(const struct broker_subscription *subscription);
 
 // Whether the compacted ledger could not be opened yet.
 bool broker_compaction_lacks_ledger(const struct broker_topic *topic);
 // Whether the compacted ledger could not be opened yet, and has the topic's last message.
-bool broker_compaction_is_away(const struct broker_topic *topic);
+bool broker_compaction_is_unreadable(const struct broker_topic *topic);
 
 // Whether the backlog of the last compaction exceeds the threshold.
 bool broker_compaction_is_due(const struct broker_topic *topic);
 
 // monitor.c. Sets how often thresholds are checked
 // (brokerServiceCompactionMonitorIntervalInSeconds), and how much memory a run may use for keys.
-void broker_compaction_pace(struct broker_topics *topics, uint64_t interval_s,
-                            size_t key_bytes_max);
+void broker_compaction_configure(struct broker_topics *topics, uint64_t interval_s,
+                                 size_t key_bytes_max);
 
 // INTERNAL: functions that the files of this folder share.
 void broker_compaction_monitor_start(struct broker_topics *topics);
@@ -126,13 +126,13 @@ void broker_compaction_check_policy(struct rt_timer *cleanup_check);
 struct broker_compaction *broker_compaction_of(const struct broker_topic *topic);
 bool broker_compaction_waits(const struct broker_part *part,
                              const struct broker_subscription *subscription);
-bool broker_compaction_reads(struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct managed_read *read, managed_read_done_fn *done);
-void broker_compaction_run_now(struct broker_compaction *self);
+bool broker_compaction_try_read(struct broker_part *part,
+                                const struct broker_subscription *subscription,
+                                struct managed_read *read, managed_read_done_fn *done);
+void broker_compaction_begin_turn(struct broker_compaction *self);
 // Ends the run. `why` explains an error.
 void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const char *why);
 // Opens the ledger of `run`, then stores the cursor with it.
-void broker_compaction_take(struct broker_compaction *self);
+void broker_compaction_adopt_output(struct broker_compaction *self);
 
 #endif

@@ -7,7 +7,7 @@
 
 static void on_checked(struct broker_ownership_check *check, rt_err err) {
     struct broker_compaction *self = rt_container_of(check, struct broker_compaction, check);
-    if (!err) return broker_compaction_take(self);
+    if (!err) return broker_compaction_adopt_output(self);
     self->is_opening = false;
     broker_compaction_run_end(self, err,
                               err == RT_EREFUSED ? "The ledger is no compacted ledger of this topic"

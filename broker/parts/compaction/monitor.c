@@ -43,7 +43,7 @@ static void next_run(struct rt_task *task) {
     } else if (!self->current && !rt_list_is_empty(&self->waiting)) {
         self->current = rt_container_of(self->waiting.next, struct broker_compaction, queued);
         rt_list_remove(&self->current->queued);
-        broker_compaction_run_now(self->current);
+        broker_compaction_begin_turn(self->current);
     }
     broker_topics_drop(topics);
 }
@@ -113,7 +113,7 @@ void broker_compaction_check_policy(struct rt_timer *cleanup_check) {
 
 // THRESHOLDS
 
-static void round_go_on(struct rt_timer *timer) {
+static void round_continue(struct rt_timer *timer) {
     struct monitor *self = rt_container_of(timer, struct monitor, timer);
     if (!self->is_under_way) self->walk.next = self->common.topics->items;
     for (unsigned i = 0; i < TOPICS_AT_ONCE && self->walk.next; i++) {
@@ -127,8 +127,8 @@ static void round_go_on(struct rt_timer *timer) {
                    self->is_under_way ? STEP_MS * RT_NS_PER_MS : self->interval_s * RT_NS_PER_S);
 }
 
-void broker_compaction_pace(struct broker_topics *topics, uint64_t interval_s,
-                            size_t key_bytes_max) {
+void broker_compaction_configure(struct broker_topics *topics, uint64_t interval_s,
+                                 size_t key_bytes_max) {
     struct monitor *self = monitor_of(topics);
     self->interval_s = interval_s ? interval_s : 1;
     self->key_bytes_max = key_bytes_max;
@@ -143,9 +143,9 @@ void broker_compaction_monitor_start(struct broker_topics *topics) {
     struct monitor *self = RT_NEW(struct monitor);
     broker_common_add(topics, &self->common, &broker_part_compaction);
     rt_list_init(&self->waiting);
-    rt_timer_init(&self->timer, topics->loop, round_go_on, "broker.compactions");
+    rt_timer_init(&self->timer, topics->loop, round_continue, "broker.compactions");
     broker_walk_add(topics, &self->walk);
-    broker_compaction_pace(topics, INTERVAL_S, (size_t)KEY_MB << 20);
+    broker_compaction_configure(topics, INTERVAL_S, (size_t)KEY_MB << 20);
 }
 
 void broker_compaction_monitor_stop(struct broker_common *common) {

@@ -21,7 +21,7 @@ struct rt_bytes broker_compaction_ledgers(const struct broker_topic *topic) {
     return managed_ledger_property(topic->log, BROKER_COMPACTION_LEDGERS);
 }
 
-static void leftovers_note(struct broker_compaction_output *self) {
+static void leftovers_collect(struct broker_compaction_output *self) {
     struct rt_bytes ids = broker_compaction_ledgers(self->topic);
     struct rt_buf former = {0};
     rt_buf_print(&former, "%" PRId64, self->former);
@@ -35,7 +35,7 @@ static void leftovers_note(struct broker_compaction_output *self) {
     rt_buf_fini(&former);
 }
 
-static void names_write(struct broker_compaction_output *self, managed_op_done_fn *done) {
+static void ledger_ids_store(struct broker_compaction_output *self, managed_op_done_fn *done) {
     rt_buf_clear(&self->names);
     if (self->id >= 0) rt_buf_print(&self->names, "%" PRId64 ",", self->id);
     if (self->former >= 0) rt_buf_print(&self->names, "%" PRId64 ",", self->former);
@@ -45,7 +45,7 @@ static void names_write(struct broker_compaction_output *self, managed_op_done_f
                                 done);
 }
 
-static void on_unnamed(struct managed_op *op, rt_err err) {
+static void on_ledger_unlisted(struct managed_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, naming);
     self->done(self, err ? err : RT_EEXIST);
@@ -59,11 +59,11 @@ static void on_created(struct ledger_open *open, rt_err err) {
     if (!err) self->ledger = open->ledger;
     if (err != RT_EEXIST) return self->done(self, err);
     self->id = -1;
-    names_write(self, on_unnamed);
+    ledger_ids_store(self, on_ledger_unlisted);
 }
 
 // The compacted ledger may be the only copy of its messages, so it is replicated like the log.
-static void on_named(struct managed_op *op, rt_err err) {
+static void on_ledger_listed(struct managed_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, naming);
     const struct broker_topic *topic = self->topic;
@@ -89,8 +89,8 @@ static void on_id(struct ledger_store_op *op, rt_err err) {
         rt_container_of(op, struct broker_compaction_output, id_op);
     if (err) return self->done(self, err);
     self->id = op->ledger;
-    leftovers_note(self);
-    names_write(self, on_named);
+    leftovers_collect(self);
+    ledger_ids_store(self, on_ledger_listed);
 }
 
 static void busy_fire(struct rt_timer *timer);
@@ -117,9 +117,9 @@ struct add {
     uint64_t since_ns;
 };
 
-static void maybe_end(struct broker_compaction_output *self);
+static void close_if_drained(struct broker_compaction_output *self);
 
-static void latency_note(struct broker_compaction_output *self, uint64_t since_ns) {
+static void latency_record(struct broker_compaction_output *self, uint64_t since_ns) {
     uint64_t took_us = (rt_loop_now(self->topic->loop) - since_ns) / RT_NS_PER_US;
     unsigned place = 0;
     while (place < BROKER_WRITE_TIMES - 1 && took_us > broker_write_times_us[place]) place++;
@@ -130,12 +130,12 @@ static void latency_note(struct broker_compaction_output *self, uint64_t since_n
 static void on_added(struct ledger_add *op, rt_err err) {
     struct add *add = rt_container_of(op, struct add, add);
     struct broker_compaction_output *self = add->output;
-    latency_note(self, add->since_ns);
+    latency_record(self, add->since_ns);
     self->adds--;
     self->add_bytes -= add->size;
     if (err && !self->err) self->err = err;
     rt_free(add);
-    if (self->is_closing) return maybe_end(self);
+    if (self->is_closing) return close_if_drained(self);
     if (!self->is_full || self->busy.size || self->adds > ADDS_MAX / 2 ||
         self->add_bytes > ADD_BYTES_MAX / 2)
         return;
@@ -157,7 +157,7 @@ static void busy_fire(struct rt_timer *timer) {
     broker_compaction_output_add(self, entry);
     rt_slice_drop(&entry);
     if (self->busy.size) return;
-    if (self->is_closing) return maybe_end(self);
+    if (self->is_closing) return close_if_drained(self);
     if (!self->is_full) return;
     self->is_full = false;
     self->ready(self);
@@ -198,13 +198,13 @@ static void on_closed(struct ledger_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, op);
     self->err = err;
-    if (err) return maybe_end(self);
+    if (err) return close_if_drained(self);
     ledger_free(self->ledger);
     self->ledger = NULL;
     self->done(self, RT_OK);
 }
 
-static void maybe_end(struct broker_compaction_output *self) {
+static void close_if_drained(struct broker_compaction_output *self) {
     if (self->err && self->busy.size) {
         rt_timer_cancel(&self->retry);
         rt_slice_drop(&self->busy);
@@ -219,13 +219,13 @@ static void maybe_end(struct broker_compaction_output *self) {
 
 void broker_compaction_output_close(struct broker_compaction_output *self) {
     self->is_closing = true;
-    maybe_end(self);
+    close_if_drained(self);
 }
 
 void broker_compaction_output_abandon(struct broker_compaction_output *self) {
     if (!self->err) self->err = RT_ECANCELED;
     self->is_closing = true;
-    maybe_end(self);
+    close_if_drained(self);
 }
 
 void broker_compaction_output_fini(struct broker_compaction_output *self) {

@@ -14,9 +14,9 @@ bool broker_compaction_waits(const struct broker_part *part,
     return (self->named >= 0 && !self->compacted) || (self->is_external && self->is_opening);
 }
 
-bool broker_compaction_reads(struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct managed_read *read, managed_read_done_fn *done) {
+bool broker_compaction_try_read(struct broker_part *part,
+                                const struct broker_subscription *subscription,
+                                struct managed_read *read, managed_read_done_fn *done) {
     const struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
     struct broker_compacted *compacted = self->compacted;
     if (!subscription->place || !compacted || !self->cursor) return false;
@@ -63,7 +63,7 @@ bool broker_compaction_lacks_ledger(const struct broker_topic *topic) {
     return self && self->cursor && self->named >= 0 && !self->compacted;
 }
 
-bool broker_compaction_is_away(const struct broker_topic *topic) {
+bool broker_compaction_is_unreadable(const struct broker_topic *topic) {
     const struct broker_compaction *self = broker_compaction_of(topic);
     if (!broker_compaction_lacks_ledger(topic)) return false;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));

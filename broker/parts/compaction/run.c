@@ -10,7 +10,7 @@ static struct broker_compaction_run *run_of(struct broker_compaction_stream *str
     return rt_container_of(stream, struct broker_compaction_run, stream);
 }
 
-static void finish(struct broker_compaction_run *self, rt_err err) {
+static void run_finish(struct broker_compaction_run *self, rt_err err) {
     broker_chunks_finish(&self->chunks, &self->survivors->kept);
     broker_survivors_free(self->survivors);
     rt_charge_end(&self->key_charge);
@@ -35,7 +35,7 @@ static struct broker_version version_of(const struct broker_compaction_run *self
 
 // FINDING THE SURVIVORS
 
-static void version_note(struct broker_compaction_run *self, const struct managed_entry *entry) {
+static void version_record(struct broker_compaction_run *self, const struct managed_entry *entry) {
     bool is_copy;
     self->survivors->version = version_of(self, entry, &is_copy);
     self->has_met_version |= is_copy;
@@ -57,7 +57,8 @@ static void pass_begin(struct broker_compaction_run *self) {
     broker_compaction_stream_begin(&self->stream);
 }
 
-static bool counts(struct broker_compaction_run *self, const struct broker_entry_message *message) {
+static bool is_effective(struct broker_compaction_run *self,
+                         const struct broker_entry_message *message) {
     struct rt_buf key = {0};
     struct rt_bytes value = {0};
     const struct broker_topic *topic = self->stream.topic;
@@ -65,13 +66,13 @@ static bool counts(struct broker_compaction_run *self, const struct broker_entry
     if (!message->is_empty && !broker_entry_value(&self->messages, message, &value)) return true;
     rt_buf_append(&key, message->key);
     rt_buf_append(&key, RT_BYTES("", 1));
-    bool does = broker_unit_rows_take(&self->units, (const char *)key.data, value);
+    bool does = broker_unit_rows_apply(&self->units, (const char *)key.data, value);
     rt_buf_fini(&key);
     return does || message->is_empty;
 }
 
-static void message_look_at(struct broker_compaction_run *self,
-                            const struct broker_entry_message *message) {
+static void message_index_key(struct broker_compaction_run *self,
+                              const struct broker_entry_message *message) {
     const struct broker_entry_messages *entry = &self->messages;
     struct broker_survivors *survivors = self->survivors;
     uint64_t number = ++self->number;
@@ -83,11 +84,11 @@ static void message_look_at(struct broker_compaction_run *self,
         (void)broker_ordinal_set_add(&survivors->kept, number);
     if (entry->is_chunk && !entry->is_last_chunk) return;
     if (message->has_key && broker_chunks_is_headless(&self->chunks, number)) return;
-    if (!counts(self, message)) return;
+    if (!is_effective(self, message)) return;
     if (message->has_key && broker_snapshot_is_orphan(&self->owners, message->key)) return;
     if (self->is_by_event_time)  // like Pulsar, which treats equal times in batches differently
-        broker_survivors_event_time(survivors, message->event_time_ms,
-                                    entry->form == BROKER_ENTRY_SINGLE);
+        broker_survivors_set_event_time(survivors, message->event_time_ms,
+                                        entry->form == BROKER_ENTRY_SINGLE);
     if (entry->form == BROKER_ENTRY_OPAQUE || (!message->has_key && self->keeps_keyless))
         (void)broker_ordinal_set_add(&survivors->kept, number);
     else if (message->has_key && message->is_empty && !survivors->has_versions)
@@ -96,10 +97,11 @@ static void message_look_at(struct broker_compaction_run *self,
         broker_survivors_add(survivors, message->key, number);
 }
 
-static void entry_look_at(struct broker_compaction_run *self, const struct managed_entry *entry) {
+static void entry_index_keys(struct broker_compaction_run *self,
+                             const struct managed_entry *entry) {
     self->last_read = entry->position;
     for (uint32_t i = 0; i < self->messages.count; i++)
-        message_look_at(self, &self->messages.items[i]);
+        message_index_key(self, &self->messages.items[i]);
 }
 
 static void write_begin(struct broker_compaction_run *self) {
@@ -113,16 +115,16 @@ static void write_begin(struct broker_compaction_run *self) {
 
 static void pass_end(struct rt_task *task) {
     struct broker_compaction_run *self = rt_container_of(task, struct broker_compaction_run, task);
-    if (self->stream.is_cancelled) return finish(self, RT_ECANCELED);
+    if (self->stream.is_cancelled) return run_finish(self, RT_ECANCELED);
     // An open transaction may precede all new entries, and leave nothing to compact.
-    if (self->stream.end < self->stream.first && !self->is_cleanup) return finish(self, RT_OK);
+    if (self->stream.end < self->stream.first && !self->is_cleanup) return run_finish(self, RT_OK);
     if (self->has_met_version && !self->survivors->has_versions) {
         versions_begin(self);
         return pass_begin(self);
     }
-    if (broker_survivors_mark(self->survivors))
+    if (broker_survivors_mark_kept(self->survivors))
         return rt_defer(self->stream.topic->loop, &self->task);
-    self->is_writing = !broker_survivors_again(self->survivors);
+    self->is_writing = !broker_survivors_next_pass(self->survivors);
     if (!self->is_writing) return pass_begin(self);
     broker_chunks_finish(&self->chunks, &self->survivors->kept);
     write_begin(self);
@@ -204,16 +206,16 @@ static void entry_write(struct broker_compaction_run *self, const struct managed
 static void on_ready(struct broker_compaction_output *output) {
     struct broker_compaction_run *self =
         rt_container_of(output, struct broker_compaction_run, output);
-    broker_compaction_stream_go(&self->stream);
+    broker_compaction_stream_continue(&self->stream);
 }
 
 // Called when the output was created, and at the end when it was closed or deleted.
 static void on_output(struct broker_compaction_output *output, rt_err err) {
     struct broker_compaction_run *self =
         rt_container_of(output, struct broker_compaction_run, output);
-    if (output->is_closing) return finish(self, self->err ? self->err : err);
+    if (output->is_closing) return run_finish(self, self->err ? self->err : err);
     self->err = self->stream.is_cancelled ? RT_ECANCELED : err;
-    if (self->err && output->id < 0) return finish(self, self->err);
+    if (self->err && output->id < 0) return run_finish(self, self->err);
     if (self->err) return broker_compaction_output_abandon(output);
     self->number = 0;
     broker_compaction_stream_begin(&self->stream);
@@ -231,32 +233,33 @@ static void entry_clean(struct broker_compaction_run *self, const struct managed
     if (self->is_writing)
         broker_cleanup_write(&self->cleanup, &input, &self->number, &remains);
     else
-        broker_cleanup_look_at(&self->cleanup, input.entry, &self->number, self->survivors,
-                               &self->chunks);
+        broker_cleanup_index_keys(&self->cleanup, input.entry, &self->number, self->survivors,
+                                  &self->chunks);
     self->stream.taken += (unsigned)(self->number - before);
     if (remains.size) entry_append(self, entry->position, rt_buf_bytes(&remains));
     rt_buf_fini(&remains);
 }
 
-static struct rt_budget *state_of(const struct broker_compaction_run *self) {
+static struct rt_budget *state_budget_of(const struct broker_compaction_run *self) {
     return rt_state_budget(self->stream.topic->loop, self->stream.topic->account);
 }
 
 // Returns half of the tenant's free memory, within limits. With less memory a run needs more
 // passes.
 static size_t key_bytes_allowed(const struct broker_compaction_run *self) {
-    size_t room = rt_budget_room(state_of(self)), used = rt_budget_used(state_of(self));
+    size_t room = rt_budget_room(state_budget_of(self)),
+           used = rt_budget_used(state_budget_of(self));
     size_t bytes = room > used + 2 * (size_t)KEY_BYTES_MIN ? (room - used) / 2 : KEY_BYTES_MIN;
     return bytes < self->key_bytes_max ? bytes : self->key_bytes_max;
 }
 
-static bool take(struct broker_compaction_stream *stream, const struct managed_entry *entry) {
+static bool on_entry(struct broker_compaction_stream *stream, const struct managed_entry *entry) {
     struct broker_compaction_run *self = run_of(stream);
     if (self->is_writing && broker_compaction_output_is_full(&self->output)) return false;
-    rt_charge_set(&self->key_charge, state_of(self), self->survivors->bytes);
+    rt_charge_set(&self->key_charge, state_budget_of(self), self->survivors->bytes);
     self->read_entries++;
     self->read_bytes += entry->payload.size;
-    if (!self->is_writing) version_note(self, entry);
+    if (!self->is_writing) version_record(self, entry);
     if (self->is_cleanup) {
         entry_clean(self, entry);
         return true;
@@ -266,11 +269,11 @@ static bool take(struct broker_compaction_stream *stream, const struct managed_e
     if (self->is_writing)
         entry_write(self, entry);
     else
-        entry_look_at(self, entry);
+        entry_index_keys(self, entry);
     return true;
 }
 
-static void ended(struct broker_compaction_stream *stream, rt_err err) {
+static void on_stream_ended(struct broker_compaction_stream *stream, rt_err err) {
     struct broker_compaction_run *self = run_of(stream);
     // The numbers of messages are wrong if entries were deleted since the first pass.
     if (!err && self->total && self->number != self->total) err = RT_EAGAIN;
@@ -279,7 +282,7 @@ static void ended(struct broker_compaction_stream *stream, rt_err err) {
     self->err = err;
     if (self->is_writing && err) return broker_compaction_output_abandon(&self->output);
     if (self->is_writing) return broker_compaction_output_close(&self->output);
-    if (err) return finish(self, err);
+    if (err) return run_finish(self, err);
     rt_task_init(&self->task, pass_end, "broker.compaction");
     rt_defer(stream->topic->loop, &self->task);
 }
@@ -287,7 +290,7 @@ static void ended(struct broker_compaction_stream *stream, rt_err err) {
 static void on_owners(struct broker_snapshot_owners *owners) {
     struct broker_compaction_run *self =
         rt_container_of(owners, struct broker_compaction_run, owners);
-    if (self->stream.is_cancelled) return finish(self, RT_ECANCELED);
+    if (self->stream.is_cancelled) return run_finish(self, RT_ECANCELED);
     broker_compaction_stream_begin(&self->stream);
 }
 
@@ -297,8 +300,8 @@ void broker_compaction_run_begin(struct broker_compaction_run *self) {
     rt_machine_entropy(rt_loop_machine(loop), seed, sizeof(seed));
     self->survivors = broker_survivors_new(seed, key_bytes_allowed(self));
     self->survivors->has_versions = self->has_partners;
-    self->stream.take = take;
-    self->stream.ended = ended;
+    self->stream.take = on_entry;
+    self->stream.ended = on_stream_ended;
     self->output = (struct broker_compaction_output){
         .topic = self->stream.topic, .ready = on_ready, .done = on_output, .id = -1};
     self->began_ns = rt_loop_now(loop);
@@ -309,5 +312,5 @@ void broker_compaction_run_begin(struct broker_compaction_run *self) {
 void broker_compaction_run_cancel(struct broker_compaction_run *self) {
     self->stream.is_cancelled = true;
     broker_snapshot_owners_cancel(&self->owners);
-    broker_compaction_stream_go(&self->stream);
+    broker_compaction_stream_continue(&self->stream);
 }

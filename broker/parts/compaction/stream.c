@@ -11,14 +11,14 @@ enum { COUNT_MAX = 1000, BYTES_MAX = 1 << 20, TURN_MESSAGES = 500 };
 // Polled because parts wake only subscriptions when they have decided about an entry.
 enum { DECISION_POLL_MS = 20 };
 
-static void next(struct broker_compaction_stream *self);
+static void read_next(struct broker_compaction_stream *self);
 
 static void entries_drop(struct broker_compaction_stream *self) {
     if (self->has_entries) managed_read_fini(&self->read);
     self->has_entries = false;
 }
 
-static void end(struct broker_compaction_stream *self, rt_err err) {
+static void stream_end(struct broker_compaction_stream *self, rt_err err) {
     entries_drop(self);
     rt_timer_cancel(&self->retry);
     self->ended(self, err);
@@ -56,7 +56,7 @@ static int64_t offsets_count(struct broker_compaction_stream *self,
 }
 
 // Returns false if the stream pauses or has ended.
-static bool offer(struct broker_compaction_stream *self, const struct managed_entry *entry) {
+static bool entry_offer(struct broker_compaction_stream *self, const struct managed_entry *entry) {
     bool is_in_log = self->index < 0;
     if (!is_in_log && entry->ordinal >= self->first) return true;  // it is read from the log
     enum broker_dispatch_decision decision =
@@ -69,7 +69,7 @@ static bool offer(struct broker_compaction_stream *self, const struct managed_en
         self->end = entry->ordinal - 1;
         self->ordinal = entry->ordinal;
         entries_drop(self);
-        next(self);
+        read_next(self);
         return false;
     }
     int64_t behind = offsets_count(self, entry);
@@ -78,15 +78,15 @@ static bool offer(struct broker_compaction_stream *self, const struct managed_en
     return true;
 }
 
-void broker_compaction_stream_go(struct broker_compaction_stream *self) {
+void broker_compaction_stream_continue(struct broker_compaction_stream *self) {
     if (self->is_reading || !self->has_entries) return;
-    if (self->is_cancelled) return end(self, RT_ECANCELED);
+    if (self->is_cancelled) return stream_end(self, RT_ECANCELED);
     for (self->taken = 0; self->at < self->read.count; self->at++) {
         if (self->taken >= TURN_MESSAGES) return rt_timer_after(&self->retry, 0);
-        if (!offer(self, &self->read.entries[self->at])) return;
+        if (!entry_offer(self, &self->read.entries[self->at])) return;
     }
     entries_drop(self);
-    next(self);
+    read_next(self);
 }
 
 // Whether to continue after entries that are gone for good. That is allowed if they were trimmed
@@ -104,13 +104,13 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
 static void on_loss_passed(void *context, rt_err err, struct broker_offset_point behind) {
     struct broker_compaction_stream *self = context;
     self->is_reading = false;
-    if (err || self->is_cancelled) return end(self, self->is_cancelled ? RT_ECANCELED : err);
+    if (err || self->is_cancelled) return stream_end(self, self->is_cancelled ? RT_ECANCELED : err);
     self->ordinal = behind.ordinal + 1;
     self->next_offset = behind.offset;
-    next(self);
+    read_next(self);
 }
 
-static void loss_pass(struct broker_compaction_stream *self, uint64_t gone) {
+static void lost_entries_skip(struct broker_compaction_stream *self, uint64_t gone) {
     const struct broker_offset_point loss = {gone, self->next_offset};
     self->is_reading =
         self->counts_offsets && broker_offsets_recount(self->topic, loss, on_loss_passed, self);
@@ -123,19 +123,20 @@ static void on_read(struct managed_read *read, rt_err err) {
     self->is_reading = false;
     self->has_entries = true;
     self->at = 0;
-    if (self->is_cancelled) return end(self, RT_ECANCELED);
-    if (err) return end(self, err);
+    if (self->is_cancelled) return stream_end(self, RT_ECANCELED);
+    if (err) return stream_end(self, err);
     if (self->index >= 0)
         self->index += read->count;
     else
         self->ordinal = read->entries[read->count - 1].ordinal + 1;
-    broker_compaction_stream_go(self);
+    broker_compaction_stream_continue(self);
 }
 
 static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct broker_compaction_stream *self =
         rt_container_of(scan, struct broker_compaction_stream, scan);
-    if (!err && !scan->read.count && !self->is_cancelled) return loss_pass(self, scan->next - 1);
+    if (!err && !scan->read.count && !self->is_cancelled)
+        return lost_entries_skip(self, scan->next - 1);
     self->read = scan->read;
     on_read(&self->read, err);
 }
@@ -146,11 +147,11 @@ static const struct managed_scan_calls scan_calls = {
 static void finish(struct rt_task *task) {
     struct broker_compaction_stream *self =
         rt_container_of(task, struct broker_compaction_stream, task);
-    end(self, self->is_cancelled ? RT_ECANCELED : RT_OK);
+    stream_end(self, self->is_cancelled ? RT_ECANCELED : RT_OK);
 }
 
 // Reads the next entries. `index` is -1 once the former compacted ledger was read.
-static void next(struct broker_compaction_stream *self) {
+static void read_next(struct broker_compaction_stream *self) {
     self->read = (struct managed_read){.count_max = COUNT_MAX, .size_max = BYTES_MAX};
     if (self->index >= 0 && (!self->former || self->index >= self->former->count)) {
         self->index = -1;
@@ -168,7 +169,8 @@ static void next(struct broker_compaction_stream *self) {
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    broker_compaction_stream_go(rt_container_of(timer, struct broker_compaction_stream, retry));
+    broker_compaction_stream_continue(
+        rt_container_of(timer, struct broker_compaction_stream, retry));
 }
 
 void broker_compaction_stream_begin(struct broker_compaction_stream *self) {
@@ -176,5 +178,5 @@ void broker_compaction_stream_begin(struct broker_compaction_stream *self) {
     self->ordinal = self->first;
     self->has_entries = self->is_reading = false;
     rt_timer_init(&self->retry, self->topic->loop, retry_fire, "broker.compaction");
-    next(self);
+    read_next(self);
 }

@@ -18,7 +18,7 @@ struct broker_compaction_stream {
     uint64_t first, end;                 // ordinals in the log
     bool counts_offsets;
     int64_t first_offset;  // of the entry at `first`, unless that begins a ledger
-    // Returns false to pause before this entry, until broker_compaction_stream_go.
+    // Returns false to pause before this entry, until broker_compaction_stream_continue.
     bool (*take)(struct broker_compaction_stream *stream, const struct managed_entry *entry);
     void (*ended)(struct broker_compaction_stream *stream, rt_err err);
     // With `counts_offsets`: the offset of the entry for `take`, and the offset after all earlier
@@ -39,6 +39,6 @@ struct broker_compaction_stream {
 // The caller has set the members up to `ended`.
 void broker_compaction_stream_begin(struct broker_compaction_stream *self);
 // Continues after a pause.
-void broker_compaction_stream_go(struct broker_compaction_stream *self);
+void broker_compaction_stream_continue(struct broker_compaction_stream *self);
 
 #endif

@@ -133,7 +133,7 @@ static bool is_newer(const struct broker_survivors *self, const struct broker_ke
     return self->replaces_equal ? time_ms > self->time_ms : time_ms >= self->time_ms;
 }
 
-static void put(struct broker_survivors *self, struct rt_bytes key, uint64_t number) {
+static void key_put(struct broker_survivors *self, struct rt_bytes key, uint64_t number) {
     uint64_t hash[2];
     assert(number && number <= NUMBER_MASK);
     broker_survivors_hash(self->seed, key, hash);
@@ -156,22 +156,22 @@ static void put(struct broker_survivors *self, struct rt_bytes key, uint64_t num
 void broker_survivors_add(struct broker_survivors *survivors, struct rt_bytes key,
                           uint64_t number) {
     assert(number != REMOVED);
-    put(survivors, key, number);
+    key_put(survivors, key, number);
 }
 
 void broker_survivors_remove(struct broker_survivors *survivors, struct rt_bytes key) {
     assert(!survivors->has_versions);
-    put(survivors, key, REMOVED);
+    key_put(survivors, key, REMOVED);
 }
 
-void broker_survivors_event_time(struct broker_survivors *survivors, uint64_t time_ms,
-                                 bool replaces_equal) {
+void broker_survivors_set_event_time(struct broker_survivors *survivors, uint64_t time_ms,
+                                     bool replaces_equal) {
     survivors->time_ms = time_ms;
     survivors->replaces_equal = replaces_equal;
     survivors->has_times = true;
 }
 
-bool broker_survivors_mark(struct broker_survivors *self) {
+bool broker_survivors_mark_kept(struct broker_survivors *self) {
     for (unsigned i = 0; i < RANGES_AT_ONCE && self->marked < self->end; i++) {
         struct broker_key_table *table = &self->tables[self->marked++];
         for (uint32_t at = 0; at < table->capacity; at++) {
@@ -185,7 +185,7 @@ bool broker_survivors_mark(struct broker_survivors *self) {
     return self->marked < self->end;
 }
 
-bool broker_survivors_again(struct broker_survivors *self) {
+bool broker_survivors_next_pass(struct broker_survivors *self) {
     assert(self->marked == self->end);
     self->first = self->end;
     if (self->first == BROKER_KEY_RANGES) return false;

@@ -53,17 +53,17 @@ void broker_survivors_add(struct broker_survivors *survivors, struct rt_bytes ke
 void broker_survivors_remove(struct broker_survivors *survivors, struct rt_bytes key);
 // Sets the event time of the next message. It replaces only older ones, and with `replaces_equal`
 // also those of the same time. Without a call the order of the numbers decides.
-void broker_survivors_event_time(struct broker_survivors *survivors, uint64_t time_ms,
-                                 bool replaces_equal);
+void broker_survivors_set_event_time(struct broker_survivors *survivors, uint64_t time_ms,
+                                     bool replaces_equal);
 
 // With `has_versions` the caller sets `version` before each message, and removes no key. Between
 // clusters the later event time wins, if there are any, and then the newer version.
 
 // After each pass: moves some of its messages to `kept`. Returns true if it has to be called again,
 // in a later turn, because there may be many.
-bool broker_survivors_mark(struct broker_survivors *self);
+bool broker_survivors_mark_kept(struct broker_survivors *self);
 // After that: begins the next pass. Returns false if all keys have been looked at.
-bool broker_survivors_again(struct broker_survivors *self);
+bool broker_survivors_next_pass(struct broker_survivors *self);
 
 // SipHash-2-4 with 128 bits of output.
 void broker_survivors_hash(const uint64_t seed[2], struct rt_bytes bytes, uint64_t hash[2]);

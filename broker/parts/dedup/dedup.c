@@ -22,7 +22,7 @@ struct publish_note {
     bool is_resuming;  // its history is with the sender: there is no room for it here
 };
 
-static struct publish_note note_of(const struct broker_sequence_ids *ids) {
+static struct publish_note publish_state_of(const struct broker_sequence_ids *ids) {
     return (struct publish_note){.ledger = ids->ledger,
                                  .last = ids->last,
                                  .dates = ids->dates,
@@ -45,8 +45,8 @@ static struct broker_dedup *dedup_of(struct broker_part *part) {
     return rt_container_of(part, struct broker_dedup, part);
 }
 
-static struct producer_note *producer_note(const struct broker_dedup *self,
-                                           struct broker_producer *producer) {
+static struct producer_note *producer_state_of(const struct broker_dedup *self,
+                                               struct broker_producer *producer) {
     return broker_producer_note(&self->part, producer);
 }
 
@@ -69,14 +69,14 @@ static void work_end(struct broker_dedup *self) {
 
 static void configure(struct broker_dedup *self);
 
-static bool is_lasting_local(struct rt_bytes name) {
-    return broker_dedup_is_lasting(name) && !broker_dedup_is_replicator(name);
+static bool is_always_deduped_local(struct rt_bytes name) {
+    return broker_dedup_is_always_on(name) && !broker_dedup_is_replicator(name);
 }
 
 // Entries of replicators are always deduplicated, or a restart in either cluster would make copies.
 // So are those of the broker's own producers, and of movers.
-static bool is_lasting(const struct broker_producer *producer) {
-    return producer->is_replicator || is_lasting_local(producer->name);
+static bool is_always_deduped(const struct broker_producer *producer) {
+    return producer->is_replicator || is_always_deduped_local(producer->name);
 }
 
 static bool is_wanted(const struct broker_dedup *self) {
@@ -84,7 +84,7 @@ static bool is_wanted(const struct broker_dedup *self) {
     return self->part.topic->settings.deduplicates || self->has_lasting;
 }
 
-static void again_fire(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     struct broker_dedup *self = rt_container_of(timer, struct broker_dedup_work, again)->dedup;
     work_end(self);
     self->state = BROKER_DEDUP_OFF;
@@ -93,10 +93,10 @@ static void again_fire(struct rt_timer *timer) {
 }
 
 // Clients of the topic go on. New producers that need deduplication wait.
-static void again_later(struct broker_dedup *self) {
+static void retry_later(struct broker_dedup *self) {
     struct rt_timer *again = &work_of(self)->again;
     self->state = BROKER_DEDUP_FAILED;
-    rt_timer_init(again, self->part.topic->loop, again_fire, "broker.dedup_again");
+    rt_timer_init(again, self->part.topic->loop, retry_fire, "broker.dedup_again");
     rt_timer_retry(again, RT_RETRY_NORMAL);
 }
 
@@ -107,7 +107,7 @@ static void operation_end(struct broker_dedup *self) {
     self->is_loading = false;
     self->err = RT_OK;
     if (is_loading && err) broker_topic_fail(topic, err, "its dedup cursor failed");
-    if (!is_loading && err && topic->state == BROKER_TOPIC_READY) again_later(self);
+    if (!is_loading && err && topic->state == BROKER_TOPIC_READY) retry_later(self);
     if (!is_loading) broker_topic_admit(topic);
     broker_topic_drop(topic);
 }
@@ -136,9 +136,9 @@ static void cursor_end(struct broker_dedup *self, bool deletes) {
 
 // SNAPSHOTS
 
-static void keep(struct broker_dedup *self);
+static void cursor_flush(struct broker_dedup *self);
 
-static void on_kept(struct managed_op *op, rt_err err) {
+static void on_cursor_flushed(struct managed_op *op, rt_err err) {
     struct broker_dedup_keep *kept = rt_container_of(op, struct broker_dedup_keep, op);
     struct broker_dedup *self = kept->dedup;
     uint64_t ordinal = kept->ordinal;
@@ -146,17 +146,17 @@ static void on_kept(struct managed_op *op, rt_err err) {
     rt_free(kept);
     if (err || self->state != BROKER_DEDUP_ON) return;
     self->kept = ordinal;
-    if (self->kept < self->saved) keep(self);
+    if (self->kept < self->saved) cursor_flush(self);
 }
 
 // Stores the last snapshot. Entries up to it must not be trimmed before that has succeeded, because
 // the next owner of the topic would have neither them nor the snapshot.
-static void keep(struct broker_dedup *self) {
+static void cursor_flush(struct broker_dedup *self) {
     if (self->keep) return;
     self->keep = RT_NEW(struct broker_dedup_keep);
     self->keep->dedup = self;
     self->keep->ordinal = self->saved;
-    managed_cursor_flush(self->cursor, &self->keep->op, on_kept);
+    managed_cursor_flush(self->cursor, &self->keep->op, on_cursor_flushed);
 }
 
 static void snapshot_store(struct broker_dedup *self) {
@@ -173,10 +173,10 @@ static void snapshot_store(struct broker_dedup *self) {
     managed_cursor_set_position_properties(self->cursor, numbers, count);
     self->saved = self->known;
     rt_arena_fini(&arena);
-    if (self->state == BROKER_DEDUP_ON) keep(self);
+    if (self->state == BROKER_DEDUP_ON) cursor_flush(self);
 }
 
-static void snapshot(struct broker_dedup *self) {
+static void snapshot_if_new(struct broker_dedup *self) {
     self->saved_ms = now_ms(self);
     if (self->saved != self->known) snapshot_store(self);
 }
@@ -185,7 +185,7 @@ static bool save_before_truncate(struct broker_part *part, struct managed_op *op
                                  managed_op_done_fn *done) {
     struct broker_dedup *self = dedup_of(part);
     if (self->state != BROKER_DEDUP_ON) return false;
-    snapshot(self);
+    snapshot_if_new(self);
     managed_cursor_flush(self->cursor, op, done);
     return true;
 }
@@ -194,7 +194,7 @@ static void on_periodic_check(struct broker_part *part) {
     struct broker_dedup *self = dedup_of(part);
     if (self->state != BROKER_DEDUP_ON) return;
     if (now_ms(self) - self->saved_ms >= part->topic->settings.dedup_snapshot_s * UINT64_C(1000))
-        snapshot(self);
+        snapshot_if_new(self);
 }
 
 static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
@@ -204,23 +204,24 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     // A tenant at its limit cannot wait minutes for the next snapshot.
     if (self->state == BROKER_DEDUP_ON && self->saved < *consumed &&
         rt_quota_is_reached(part->topic->account, RT_QUOTA_STORED_BYTES))
-        snapshot(self);
+        snapshot_if_new(self);
     if (self->cursor && self->kept < *consumed) *consumed = self->kept;
     return true;
 }
 
 // REPLAYING the entries after the snapshot
 
-static void replay_failed(struct broker_dedup *self, rt_err err) {
+static void replay_fail(struct broker_dedup *self, rt_err err) {
     rt_log_warn("broker", "deduplication could not begin topic=%s err=%s", self->part.topic->full,
                 rt_err_name(err));
     self->err = err;
     cursor_end(self, false);
 }
 
-static void replayed(struct broker_dedup *self, struct broker_sequence_ids *sequence_ids) {
+static void replayed_ids_apply(struct broker_dedup *self,
+                               struct broker_sequence_ids *sequence_ids) {
     struct rt_buf name = {0};
-    bool lasts = sequence_ids->is_replicated || is_lasting_local(sequence_ids->producer);
+    bool lasts = sequence_ids->is_replicated || is_always_deduped_local(sequence_ids->producer);
     if (!lasts && !self->part.topic->settings.deduplicates) return;
     self->has_lasting |= lasts;
     if (sequence_ids->is_replicated) {
@@ -229,7 +230,7 @@ static void replayed(struct broker_dedup *self, struct broker_sequence_ids *sequ
                      self->part.topic->topics->spaces.cluster);
         sequence_ids->producer = rt_buf_bytes(&name);
     }
-    broker_dedup_table_note(&self->sequences, sequence_ids, now_ms(self));
+    broker_dedup_table_restore(&self->sequences, sequence_ids, now_ms(self));
     rt_buf_fini(&name);
 }
 
@@ -238,7 +239,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     struct broker_sequence_ids sequence_ids;
     self->known = entry->ordinal;
     if (!broker_sequence_ids_of(rt_slice_bytes(entry->payload), &sequence_ids))
-        replayed(self, &sequence_ids);
+        replayed_ids_apply(self, &sequence_ids);
 }
 
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
@@ -258,8 +259,8 @@ static bool is_canceled(struct managed_scan *scan) {
 
 static void sender_hold(struct broker_dedup *self, struct broker_producer *producer) {
     if (!producer->is_unnumbered &&
-        (is_lasting(producer) || self->part.topic->settings.deduplicates))
-        producer_note(self, producer)->sender =
+        (is_always_deduped(producer) || self->part.topic->settings.deduplicates))
+        producer_state_of(self, producer)->sender =
             broker_dedup_producer_hold(&self->sequences, producer->name);
 }
 
@@ -267,13 +268,13 @@ static void sender_hold(struct broker_dedup *self, struct broker_producer *produ
 static void senders_hold(struct broker_dedup *self) {
     rt_list_each (node, &self->part.topic->producers) {
         struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
-        if (producer->state == BROKER_PRODUCER_IN && !producer_note(self, producer)->sender)
+        if (producer->state == BROKER_PRODUCER_IN && !producer_state_of(self, producer)->sender)
             sender_hold(self, producer);
     }
 }
 
 static void sender_drop(struct broker_dedup *self, struct broker_producer *producer) {
-    struct producer_note *note = producer_note(self, producer);
+    struct producer_note *note = producer_state_of(self, producer);
     if (note->sender) broker_dedup_producer_drop(&self->sequences, note->sender, now_ms(self));
     note->sender = NULL;
 }
@@ -283,15 +284,15 @@ static void sender_drop(struct broker_dedup *self, struct broker_producer *produ
 static void senders_drop(struct broker_dedup *self) {
     rt_list_each (node, &self->part.topic->producers) {
         struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
-        if (!is_lasting(producer)) sender_drop(self, producer);
+        if (!is_always_deduped(producer)) sender_drop(self, producer);
     }
-    broker_dedup_table_keep_lasting(&self->sequences);
+    broker_dedup_table_keep_always_on(&self->sequences);
 }
 
 static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
     if (is_canceled(scan)) return cursor_end(self, self->part.topic->is_deleting);
-    if (err) return replay_failed(self, err);
+    if (err) return replay_fail(self, err);
     // Deletes an unwanted cursor only after the replay: all entries of replicators may lie after
     // the last snapshot.
     if (!is_wanted(self)) return cursor_end(self, true);
@@ -324,10 +325,11 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(self->cursor, &count);
     broker_dedup_table_load(&self->sequences, numbers, count, now_ms(self));
-    broker_dedup_table_date(&self->sequences, broker_stats_now_ms(self->part.topic->topics));
-    if (!self->part.topic->settings.deduplicates) broker_dedup_table_keep_lasting(&self->sequences);
+    broker_dedup_table_fill_dates(&self->sequences, broker_stats_now_ms(self->part.topic->topics));
+    if (!self->part.topic->settings.deduplicates)
+        broker_dedup_table_keep_always_on(&self->sequences);
     for (size_t i = 0; i < count; i++)
-        self->has_lasting |= broker_dedup_is_lasting(numbers[i].name);
+        self->has_lasting |= broker_dedup_is_always_on(numbers[i].name);
     managed_scan_start(&self->work->scan, self->part.topic->log, self->known + 1, MANAGED_SCAN_END,
                        &scan_calls);
 }
@@ -353,7 +355,7 @@ static struct broker_dedup *dedup_new(struct broker_topic *topic) {
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
-    if (!is_lasting(producer) || !topic->name.is_persistent) return;
+    if (!is_always_deduped(producer) || !topic->name.is_persistent) return;
     if (managed_ledger_is_shadow(topic->log)) return;  // it stores no entries, so none is doubled
     struct broker_dedup *self = part ? dedup_of(part) : dedup_new(topic);
     self->has_lasting = true;
@@ -396,7 +398,7 @@ static void on_topic_close(struct broker_part *part, bool deletes) {
     }
     // If an operation is under way, it checks the state of the topic at its end.
     if (self->state != BROKER_DEDUP_ON) return;
-    snapshot(self);
+    snapshot_if_new(self);
     broker_topic_hold(part->topic);
     cursor_end(self, deletes);
 }
@@ -422,7 +424,8 @@ static bool is_producer_ready(struct broker_part *part, const struct broker_prod
     // A cursor that closes after a failure does not count as off, since deduplication begins again.
     bool is_off = self->state == BROKER_DEDUP_OFF ||
                   (self->state == BROKER_DEDUP_CLOSING && !is_wanted(self));
-    if (is_off || (!is_lasting(producer) && !part->topic->settings.deduplicates)) return true;
+    if (is_off || (!is_always_deduped(producer) && !part->topic->settings.deduplicates))
+        return true;
     const struct broker_dedup_producer *sender =
         broker_dedup_producer_find(&self->sequences, producer->name);
     if (self->state != BROKER_DEDUP_ON || (sender && sender->pending)) return false;
@@ -438,7 +441,7 @@ static void on_producer_added(struct broker_part *part, struct broker_producer *
     struct broker_dedup *self = dedup_of(part);
     if (self->state != BROKER_DEDUP_ON) return;
     sender_hold(self, producer);
-    const struct broker_dedup_producer *sender = producer_note(self, producer)->sender;
+    const struct broker_dedup_producer *sender = producer_state_of(self, producer)->sender;
     if (sender && !producer->is_replicator) producer->last_sequence = sender->stored;
     if (!sender || !sender->source) return;
     sender->source->is_continuous = sender->source->has_new_log = false;
@@ -453,23 +456,23 @@ static void on_producer_removed(struct broker_part *part, struct broker_producer
 
 // Returns the mark that this topic has given the entry. A mark that an entry brings along, as a
 // copy from another topic does, has no meaning here.
-static struct broker_piece_mark piece_of(const struct broker_publish *publish) {
+static struct broker_piece_mark split_mark_of(const struct broker_publish *publish) {
     if (!publish->pieces) return (struct broker_piece_mark){0};
     struct broker_piece_mark mark = publish->pieces->mark;
     mark.index = (uint32_t)(publish - publish->pieces->publishes);
     return mark;
 }
 
-static bool sends(struct broker_dedup_producer *sender, const struct broker_publish *publish,
-                  const struct broker_sequence_ids *ids) {
-    const struct broker_piece_mark piece = piece_of(publish);
+static bool send_admit(struct broker_dedup_producer *sender, const struct broker_publish *publish,
+                       const struct broker_sequence_ids *ids) {
+    const struct broker_piece_mark piece = split_mark_of(publish);
     struct broker_sequence_ids whole;
     if (piece.tie == BROKER_PIECE_FREE || piece.index + 1 == piece.count)
-        return broker_dedup_producer_sends(sender, ids);
+        return broker_dedup_producer_admit(sender, ids);
     rt_err err =
         broker_sequence_ids_of(rt_slice_bytes(publish->pieces->entries[piece.count - 1]), &whole);
     assert(!err);
-    return broker_dedup_producer_sends_piece(sender, ids, &whole);
+    return broker_dedup_producer_admit_split(sender, ids, &whole);
 }
 
 // Older replicators do not name the entry's position in the source topic. As in Pulsar, the
@@ -483,7 +486,7 @@ static enum broker_publish_decision old_replicator_publish(struct broker_dedup *
     if (!self->part.topic->settings.deduplicates) return BROKER_PUBLISH_CONTINUE;
     struct broker_dedup_producer *sender =
         broker_dedup_producer_hold(&self->sequences, ids->producer);
-    bool is_new = sends(sender, publish, ids);
+    bool is_new = send_admit(sender, publish, ids);
     broker_dedup_producer_drop(&self->sequences, sender, now_ms(self));
     if (is_new) note->sender = sender;  // kept while it is pending
     return is_new ? BROKER_PUBLISH_CONTINUE : BROKER_PUBLISH_DUPLICATE;
@@ -494,7 +497,7 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
                                                   struct rt_bytes entry) {
     struct broker_dedup *self = dedup_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
-    struct broker_dedup_producer *sender = producer_note(self, publish->producer)->sender;
+    struct broker_dedup_producer *sender = producer_state_of(self, publish->producer)->sender;
     if (self->state == BROKER_DEDUP_OFF || self->state == BROKER_DEDUP_CLOSING ||
         self->state == BROKER_DEDUP_FAILED)
         return BROKER_PUBLISH_CONTINUE;
@@ -506,11 +509,11 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     // dead letter unchanged.
     if (ids.is_moved && !rt_bytes_equal(ids.producer, publish->producer->name))
         ids.is_counted = false;
-    *note = note_of(&ids);
+    *note = publish_state_of(&ids);
     if (!sender || self->state != BROKER_DEDUP_ON) return BROKER_PUBLISH_CONTINUE;
     if (publish->producer->is_replicator && !ids.is_replicated)
         return old_replicator_publish(self, publish, &ids, note);
-    if (!sends(sender, publish, &ids)) return BROKER_PUBLISH_DUPLICATE;
+    if (!send_admit(sender, publish, &ids)) return BROKER_PUBLISH_DUPLICATE;
     note->sender = sender;
     return BROKER_PUBLISH_CONTINUE;
 }
@@ -518,16 +521,17 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
 // Takes an entry back when another feature has refused it, or the log had no capacity for it.
 // Earlier entries still count. It may come again, even before those are stored if it is waiting,
 // and is then no duplicate.
-static void recall(struct broker_topic *topic, struct publish_note *note) {
+static void send_undo(struct broker_topic *topic, struct publish_note *note) {
     struct broker_dedup_producer *sender = note->sender;
     note->sender = NULL;
     if (!sender) return;
-    broker_dedup_producer_recall(sender);
+    broker_dedup_producer_undo_admit(sender);
     if (!sender->pending && !sender->users) broker_topic_admit(topic);
 }
 
 // Returns whether the entry has changed what a replay after a crash would not find out.
-static bool source_changed(const struct broker_dedup *self, struct broker_dedup_producer *sender) {
+static bool source_changes_report(const struct broker_dedup *self,
+                                  struct broker_dedup_producer *sender) {
     struct broker_dedup_source *source = sender ? sender->source : NULL;
     if (!source) return false;
     if (source->has_new_log)
@@ -549,7 +553,7 @@ static bool source_changed(const struct broker_dedup *self, struct broker_dedup_
 static bool loss_check(const struct broker_dedup *self, struct broker_dedup_producer *sender,
                        bool is_marker) {
     if (!sender || !sender->source) return false;
-    bool is_owed = broker_dedup_producer_is_owed(sender);
+    bool is_owed = broker_dedup_producer_lacks_messages(sender);
     if (is_owed && !sender->source->has_reported_loss)
         rt_log_warn("broker",
                     "messages of another cluster are missing, as after a restore; positions of "
@@ -569,24 +573,24 @@ static void on_append_done(struct broker_part *part, struct broker_publish *publ
     struct broker_dedup *self = dedup_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     struct broker_dedup_producer *sender = note->sender;
-    if (err && !publish->is_appended) return recall(part->topic, note);
+    if (err && !publish->is_appended) return send_undo(part->topic, note);
     bool is_old = publish->producer->is_replicator && !note->is_replicated;
     struct broker_sequence_ids ids = ids_of(note);
-    ids.piece = piece_of(publish);
+    ids.piece = split_mark_of(publish);
     if (note->is_resuming && sender && sender->source) ids.history = sender->source->resuming;
     if (sender) {
-        broker_dedup_producer_sent(sender, &ids, !err);
+        broker_dedup_producer_complete(sender, &ids, !err);
         if (!sender->pending && !sender->users) broker_topic_admit(part->topic);
-    } else if (!err && !is_old && producer_note(self, publish->producer)->sender) {
+    } else if (!err && !is_old && producer_state_of(self, publish->producer)->sender) {
         // It was sent before deduplication was switched on.
-        broker_dedup_producer_found(producer_note(self, publish->producer)->sender, &ids);
+        broker_dedup_producer_restore(producer_state_of(self, publish->producer)->sender, &ids);
     }
     if (err || self->state != BROKER_DEDUP_ON) return;
     self->known = publish->add.ordinal;
     bool is_mended = loss_check(self, sender, !ids.is_counted && !publish->pieces);
-    if (source_changed(self, sender) || is_mended ||
+    if (source_changes_report(self, sender) || is_mended ||
         self->known - self->saved >= part->topic->settings.dedup_snapshot_entries)
-        snapshot(self);
+        snapshot_if_new(self);
 }
 
 const struct broker_part_kind broker_part_dedup = {

@@ -35,10 +35,10 @@ void broker_dedup_table_clear(struct broker_dedup_table *sequences) {
     }
 }
 
-void broker_dedup_table_keep_lasting(struct broker_dedup_table *sequences) {
+void broker_dedup_table_keep_always_on(struct broker_dedup_table *sequences) {
     struct broker_dedup_producer *sender, *next;
     HASH_ITER (hh, sequences->senders, sender, next) {
-        if (broker_dedup_is_lasting(RT_BYTES(sender->name, sender->name_size))) continue;
+        if (broker_dedup_is_always_on(RT_BYTES(sender->name, sender->name_size))) continue;
         sender->sent = sender->stored = -1;
         sender->split_stored = 0;
         if (!sender->users && !sender->pending) sender_free(sequences, sender);
@@ -126,16 +126,16 @@ static bool is_in_gap(const struct broker_dedup_source *source,
                                    (struct proto_ml_position){ids->ledger, ids->last});
 }
 
-static void gone_clear(struct broker_dedup_source *source,
-                       const struct broker_source_history *history) {
+static void gone_gaps_clear(struct broker_dedup_source *source,
+                            const struct broker_source_history *history) {
     const struct proto_ml_position start = {INT64_MIN, INT64_MIN};
     if (history->is_known) broker_source_gaps_clear(&source->gaps, start, history->gone);
 }
 
 // Notes the message that the replicator has reached. Returns whether it is the first one of its
 // connection.
-static bool source_reach(struct broker_dedup_source *source,
-                         const struct broker_sequence_ids *ids) {
+static bool resume_point_update(struct broker_dedup_source *source,
+                                const struct broker_sequence_ids *ids) {
     if (source->is_continuous && !ids->history.is_known) return false;
     source->is_continuous = true;
     source->tells_history = ids->history.is_known;
@@ -144,8 +144,8 @@ static bool source_reach(struct broker_dedup_source *source,
 }
 
 // Notes what lies between the last stored entry and the first one of a connection.
-static bool gaps_note(struct broker_dedup_source *source, struct broker_source_gap passed,
-                      const struct broker_source_history *history) {
+static bool gaps_record(struct broker_dedup_source *source, struct broker_source_gap passed,
+                        const struct broker_source_history *history) {
     if (!history->is_known) return broker_source_gaps_add(&source->gaps, passed);
     bool has_lost = false;
     if (broker_source_is_before(passed.after, history->confirmed)) {
@@ -158,11 +158,11 @@ static bool gaps_note(struct broker_dedup_source *source, struct broker_source_g
     }
     passed.kind = BROKER_GAP_UNSENT;
     bool has_unsent = broker_source_gaps_add(&source->gaps, passed);
-    gone_clear(source, history);
+    gone_gaps_clear(source, history);
     return has_lost || has_unsent;
 }
 
-bool broker_dedup_producer_is_owed(const struct broker_dedup_producer *sender) {
+bool broker_dedup_producer_lacks_messages(const struct broker_dedup_producer *sender) {
     const struct broker_dedup_source *source = sender->source;
     const struct proto_ml_position stored = {sender->stored_ledger, sender->stored};
     if (!source) return false;
@@ -173,13 +173,13 @@ bool broker_dedup_producer_is_owed(const struct broker_dedup_producer *sender) {
 }
 
 // Returns whether the replicated entry is the last one of its source from now on.
-static bool source_stored(struct broker_dedup_producer *sender,
-                          const struct broker_sequence_ids *ids) {
+static bool source_record_stored(struct broker_dedup_producer *sender,
+                                 const struct broker_sequence_ids *ids) {
     struct broker_dedup_source *source = source_of(sender);
     const struct broker_source_gap passed = {
         {sender->stored_ledger, sender->stored}, {ids->ledger, ids->last}, BROKER_GAP_UNKNOWN};
-    bool may_follow_gap = source_reach(source, ids);
-    gone_clear(source, &ids->history);
+    bool may_follow_gap = resume_point_update(source, ids);
+    gone_gaps_clear(source, &ids->history);
     if (is_in_gap(source, ids)) {
         broker_source_gaps_fill(&source->gaps, passed.before, may_follow_gap);
         return false;
@@ -189,7 +189,7 @@ static bool source_stored(struct broker_dedup_producer *sender,
         source->gaps.count = 0;
         source->has_new_log = true;
         source->history.is_known = false;
-    } else if (may_follow_gap && gaps_note(source, passed, &ids->history)) {
+    } else if (may_follow_gap && gaps_record(source, passed, &ids->history)) {
         source->has_new_gap = sender->stored >= 0;  // a replay finds the very first one again
     }
     dates_raise(&source->stored, &ids->dates);
@@ -200,7 +200,7 @@ static bool source_stored(struct broker_dedup_producer *sender,
 static bool stored_raise(struct broker_dedup_producer *sender,
                          const struct broker_sequence_ids *ids) {
     if (ids->is_replicated
-            ? !source_stored(sender, ids)
+            ? !source_record_stored(sender, ids)
             : !is_above(ids->ledger, ids->last, sender->stored_ledger, sender->stored))
         return false;
     sender->stored_ledger = ids->ledger;
@@ -208,19 +208,20 @@ static bool stored_raise(struct broker_dedup_producer *sender,
     return true;
 }
 
-static void history_note(struct broker_dedup_source *source,
-                         const struct broker_sequence_ids *ids) {
+static void history_record(struct broker_dedup_source *source,
+                           const struct broker_sequence_ids *ids) {
     if (!ids->history.is_known) return;
     source->history = ids->history;
     if (ids->is_counted) source->resuming = ids->history;
-    gone_clear(source, &ids->history);
+    gone_gaps_clear(source, &ids->history);
 }
 
 // Clears the gaps that the replicator has gone through without sending a message, since they have
 // none.
-static void copy_pass(struct broker_dedup_producer *sender, const struct broker_sequence_ids *ids) {
+static void duplicate_record(struct broker_dedup_producer *sender,
+                             const struct broker_sequence_ids *ids) {
     struct broker_dedup_source *source = sender->source;
-    (void)source_reach(source, ids);
+    (void)resume_point_update(source, ids);
     if (sender->pending) return;  // these may fill a gap, and may fail
     broker_source_gaps_clear(&source->gaps, source->resumed,
                              (struct proto_ml_position){ids->ledger, ids->last});
@@ -236,14 +237,14 @@ static bool is_new(const struct broker_dedup_producer *sender,
            (source && (is_in_gap(source, ids) || is_newer(&dates, &source->sent)));
 }
 
-bool broker_dedup_producer_sends(struct broker_dedup_producer *sender,
+bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *sequence_ids) {
     const struct broker_sequence_ids *ids = sequence_ids;
     struct broker_dedup_source *source = ids->is_replicated ? source_of(sender) : NULL;
-    if (source) history_note(source, ids);
+    if (source) history_record(source, ids);
     bool fills_gap = source && is_in_gap(source, ids);
     if (ids->is_counted && !is_new(sender, ids)) {
-        if (source) copy_pass(sender, ids);
+        if (source) duplicate_record(sender, ids);
         return false;
     }
     sender->former = sender->sent;
@@ -257,48 +258,49 @@ bool broker_dedup_producer_sends(struct broker_dedup_producer *sender,
     return true;
 }
 
-bool broker_dedup_producer_sends_piece(struct broker_dedup_producer *sender,
+bool broker_dedup_producer_admit_split(struct broker_dedup_producer *sender,
                                        const struct broker_sequence_ids *sequence_ids,
                                        const struct broker_sequence_ids *whole) {
     struct broker_sequence_ids ids = *sequence_ids;
-    if (whole->is_replicated) history_note(source_of(sender), whole);
+    if (whole->is_replicated) history_record(source_of(sender), whole);
     if (!is_new(sender, whole)) return false;
     if (ids.piece.batch == sender->split_batch && ids.piece.index < sender->split_stored)
         return false;
     ids.is_counted &= is_above_sent(&ids, sender);
-    return broker_dedup_producer_sends(sender, &ids);
+    return broker_dedup_producer_admit(sender, &ids);
 }
 
-static void piece_note(struct broker_dedup_producer *sender,
-                       const struct broker_piece_mark *piece) {
+static void split_record(struct broker_dedup_producer *sender,
+                         const struct broker_piece_mark *piece) {
     if (piece->tie == BROKER_PIECE_FREE) return;
     sender->split_batch = piece->batch;
     sender->split_stored = piece->index + 1 < piece->count ? piece->index + 1 : 0;
 }
 
-void broker_dedup_producer_recall(struct broker_dedup_producer *sender) {
+void broker_dedup_producer_undo_admit(struct broker_dedup_producer *sender) {
     assert(sender->pending);
     sender->pending--;
     sent_set(sender, sender->former_ledger, sender->former);
     if (sender->source) sender->source->sent = sender->source->former;
 }
 
-void broker_dedup_producer_sent(struct broker_dedup_producer *sender,
-                                const struct broker_sequence_ids *sequence_ids, bool is_stored) {
+void broker_dedup_producer_complete(struct broker_dedup_producer *sender,
+                                    const struct broker_sequence_ids *sequence_ids,
+                                    bool is_stored) {
     assert(sender->pending);
     sender->pending--;
     sender->has_failed |= !is_stored;
     bool counts = sequence_ids->is_counted && !sequence_ids->is_partial && !sender->has_failed;
     if (counts) (void)stored_raise(sender, sequence_ids);
-    if (!sender->has_failed) piece_note(sender, &sequence_ids->piece);
+    if (!sender->has_failed) split_record(sender, &sequence_ids->piece);
     if (sender->pending || !sender->has_failed) return;
     sent_return_to_stored(sender);
     sender->has_failed = false;
 }
 
-void broker_dedup_producer_found(struct broker_dedup_producer *sender,
-                                 const struct broker_sequence_ids *sequence_ids) {
-    piece_note(sender, &sequence_ids->piece);
+void broker_dedup_producer_restore(struct broker_dedup_producer *sender,
+                                   const struct broker_sequence_ids *sequence_ids) {
+    split_record(sender, &sequence_ids->piece);
     if (!sequence_ids->is_counted || sequence_ids->is_partial) return;
     if (!stored_raise(sender, sequence_ids)) return;
     if (!sender->pending ||
@@ -306,13 +308,13 @@ void broker_dedup_producer_found(struct broker_dedup_producer *sender,
         sent_return_to_stored(sender);
 }
 
-void broker_dedup_table_note(struct broker_dedup_table *sequences,
-                             const struct broker_sequence_ids *sequence_ids, uint64_t now_ms) {
+void broker_dedup_table_restore(struct broker_dedup_table *sequences,
+                                const struct broker_sequence_ids *sequence_ids, uint64_t now_ms) {
     bool counts = sequence_ids->is_counted && !sequence_ids->is_partial;
     if (!counts && sequence_ids->piece.tie == BROKER_PIECE_FREE) return;
     struct broker_dedup_producer *sender =
         broker_dedup_producer_hold(sequences, sequence_ids->producer);
-    broker_dedup_producer_found(sender, sequence_ids);
+    broker_dedup_producer_restore(sender, sequence_ids);
     broker_dedup_producer_drop(sequences, sender, now_ms);
     if (sequences->name_bytes > NAME_BYTES_MAX) broker_dedup_table_limit(sequences, SIZE_MAX, 0);
 }
@@ -352,7 +354,7 @@ bool broker_dedup_is_replicator(struct rt_bytes name) {
 }
 
 // A mover takes new names from time to time, so its names expire.
-bool broker_dedup_is_lasting(struct rt_bytes name) {
+bool broker_dedup_is_always_on(struct rt_bytes name) {
     return broker_dedup_is_replicator(name) || broker_label_is_own(name) ||
            rt_bytes_starts_with(name, RT_BYTES_LITERAL("geminga.mover."));
 }
@@ -523,7 +525,7 @@ void broker_dedup_table_load(struct broker_dedup_table *sequences,
                                                    .is_counted = true};
         if (split_load(sequences, numbers[i], now_ms)) continue;
         bool is_position = position_load(numbers, count, i, &sequence_ids);
-        broker_dedup_table_note(sequences, &sequence_ids, now_ms);
+        broker_dedup_table_restore(sequences, &sequence_ids, now_ms);
         if (!is_position || !sequence_ids.is_counted) continue;
         struct broker_dedup_producer *sender =
             broker_dedup_producer_find(sequences, sequence_ids.producer);
@@ -531,7 +533,7 @@ void broker_dedup_table_load(struct broker_dedup_table *sequences,
     }
 }
 
-void broker_dedup_table_date(struct broker_dedup_table *sequences, uint64_t wall_ms) {
+void broker_dedup_table_fill_dates(struct broker_dedup_table *sequences, uint64_t wall_ms) {
     for (struct broker_dedup_producer *sender = sequences->senders; sender;
          sender = sender->hh.next) {
         struct broker_dedup_source *source = sender->source;

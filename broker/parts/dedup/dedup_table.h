@@ -99,7 +99,7 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
 void broker_dedup_table_fini(struct broker_dedup_table *sequences);  // no name may be in use
 // Forgets all sequence ids, and all names that are not in use.
 void broker_dedup_table_clear(struct broker_dedup_table *sequences);
-void broker_dedup_table_keep_lasting(struct broker_dedup_table *sequences);  // forgets others
+void broker_dedup_table_keep_always_on(struct broker_dedup_table *sequences);  // forgets others
 
 struct broker_dedup_producer *broker_dedup_producer_find(const struct broker_dedup_table *sequences,
                                                          struct rt_bytes name);
@@ -111,27 +111,27 @@ void broker_dedup_producer_drop(struct broker_dedup_table *sequences,
                                 struct broker_dedup_producer *sender, uint64_t now_ms);
 
 // Returns false if the entry is a duplicate. Otherwise it counts as pending until
-// broker_dedup_producer_sent.
-bool broker_dedup_producer_sends(struct broker_dedup_producer *sender,
+// broker_dedup_producer_complete.
+bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *sequence_ids);
-// Like broker_dedup_producer_sends, for a tied piece that is not the last one. `whole` are the ids
+// Like broker_dedup_producer_admit, for a tied piece that is not the last one. `whole` are the ids
 // of the last one.
-bool broker_dedup_producer_sends_piece(struct broker_dedup_producer *sender,
+bool broker_dedup_producer_admit_split(struct broker_dedup_producer *sender,
                                        const struct broker_sequence_ids *sequence_ids,
                                        const struct broker_sequence_ids *whole);
-void broker_dedup_producer_sent(struct broker_dedup_producer *sender,
-                                const struct broker_sequence_ids *sequence_ids, bool is_stored);
+void broker_dedup_producer_complete(struct broker_dedup_producer *sender,
+                                    const struct broker_sequence_ids *sequence_ids, bool is_stored);
 // Whether the replicator still has messages that this topic had once confirmed and has lost.
-bool broker_dedup_producer_is_owed(const struct broker_dedup_producer *sender);
-// Takes back the entry of the last call of broker_dedup_producer_sends, which will not be stored
+bool broker_dedup_producer_lacks_messages(const struct broker_dedup_producer *sender);
+// Takes back the entry of the last call of broker_dedup_producer_admit, which will not be stored
 // now.
-void broker_dedup_producer_recall(struct broker_dedup_producer *sender);
+void broker_dedup_producer_undo_admit(struct broker_dedup_producer *sender);
 // Takes the sequence id of an entry that is stored and was never pending.
-void broker_dedup_producer_found(struct broker_dedup_producer *sender,
-                                 const struct broker_sequence_ids *sequence_ids);
-// Like broker_dedup_producer_found, for the producer name in the entry.
-void broker_dedup_table_note(struct broker_dedup_table *sequences,
-                             const struct broker_sequence_ids *sequence_ids, uint64_t now_ms);
+void broker_dedup_producer_restore(struct broker_dedup_producer *sender,
+                                   const struct broker_sequence_ids *sequence_ids);
+// Like broker_dedup_producer_restore, for the producer name in the entry.
+void broker_dedup_table_restore(struct broker_dedup_table *sequences,
+                                const struct broker_sequence_ids *sequence_ids, uint64_t now_ms);
 
 // Forgets names that are not in use: the least recently used ones above `count_max`, and all that
 // were last used before `since_ms`.
@@ -140,7 +140,7 @@ void broker_dedup_table_limit(struct broker_dedup_table *sequences, size_t count
 // Whether the name is that of a replicator of another cluster.
 bool broker_dedup_is_replicator(struct rt_bytes name);
 // Whether the name is deduplicated whatever the policies say.
-bool broker_dedup_is_lasting(struct rt_bytes name);
+bool broker_dedup_is_always_on(struct rt_bytes name);
 // Conversion to and from the properties of the dedup cursor. The result is allocated in `arena` and
 // borrows the names.
 const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_table *sequences,
@@ -149,6 +149,6 @@ void broker_dedup_table_load(struct broker_dedup_table *sequences,
                              const struct proto_ml_number *numbers, size_t count, uint64_t now_ms);
 // Call this after loading. Snapshots of Apache's brokers and of earlier releases have no dates, so
 // what they count is dated as stored before `wall_ms`.
-void broker_dedup_table_date(struct broker_dedup_table *sequences, uint64_t wall_ms);
+void broker_dedup_table_fill_dates(struct broker_dedup_table *sequences, uint64_t wall_ms);
 
 #endif

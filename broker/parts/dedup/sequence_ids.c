@@ -14,7 +14,7 @@ struct outside {
 
 // Returns the highest sequence id in a batch, but at least `last`. Stops at data that cannot be
 // decoded.
-static int64_t batch_last(struct rt_bytes batch, int64_t last) {
+static int64_t batch_last_sequence(struct rt_bytes batch, int64_t last) {
     struct rt_reader r = rt_reader_over(batch);
     while (rt_reader_left(&r)) {
         uint64_t payload_size = 0;
@@ -31,20 +31,20 @@ static int64_t batch_last(struct rt_bytes batch, int64_t last) {
     return last;
 }
 
-static int64_t compressed_last(struct rt_bytes payload, const struct outside *outside,
-                               int64_t last) {
+static int64_t compressed_last_sequence(struct rt_bytes payload, const struct outside *outside,
+                                        int64_t last) {
     if (outside->compression >= RT_CODEC_COUNT ||
         outside->plain_size > PROTO_PULSAR_MESSAGE_SIZE_MAX)
         return last;
     size_t size = (size_t)outside->plain_size;
     uint8_t *plain = rt_alloc(size + 1);
     if (!rt_codec_expand((enum rt_codec)outside->compression, payload, plain, size))
-        last = batch_last(RT_BYTES(plain, size), last);
+        last = batch_last_sequence(RT_BYTES(plain, size), last);
     rt_free(plain);
     return last;
 }
 
-static void outside_take(const struct proto_pb_item *item, struct outside *outside) {
+static void outer_field_read(const struct proto_pb_item *item, struct outside *outside) {
     switch (item->number) {
     case PROTO_METADATA_COMPRESSION: outside->compression = item->value; break;
     case PROTO_METADATA_UNCOMPRESSED_SIZE: outside->plain_size = item->value; break;
@@ -82,8 +82,8 @@ static struct broker_source_history history_of(struct rt_bytes metadata) {
 }
 
 // Each entry of the source topic has its own position, so chunks need no exception.
-static bool source_take(struct rt_bytes metadata, struct rt_bytes cluster,
-                        struct broker_sequence_ids *sequence_ids) {
+static bool source_ids_read(struct rt_bytes metadata, struct rt_bytes cluster,
+                            struct broker_sequence_ids *sequence_ids) {
     struct proto_ml_position source;
     if (!broker_entry_dated_source(metadata, &source, &sequence_ids->dates.ledger_ms)) return false;
     sequence_ids->producer = cluster;
@@ -97,7 +97,7 @@ static bool source_take(struct rt_bytes metadata, struct rt_bytes cluster,
 
 // The low bits count the pieces of a batch that this topic splits. An entry that is stored whole
 // stands for all of them.
-static bool move_take(struct broker_move_mark mark, struct broker_sequence_ids *ids) {
+static bool move_mark_apply(struct broker_move_mark mark, struct broker_sequence_ids *ids) {
     if (!mark.producer.size || mark.sequence >= INT64_MAX / BROKER_PIECES_MAX) return false;
     uint32_t index = ids->piece.count ? ids->piece.index : BROKER_PIECES_MAX - 1;
     ids->producer = mark.producer;
@@ -118,7 +118,7 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
     if (err) return err;
     struct rt_reader r = rt_reader_over(parts.metadata);
     while (proto_pb_next(&r, &item)) {
-        outside_take(&item, &outside);
+        outer_field_read(&item, &outside);
         if (item.number == PROTO_METADATA_PRODUCER_NAME) sequence_ids->producer = item.bytes;
         if (item.number == PROTO_METADATA_PUBLISH_TIME) sequence_ids->dates.publish_ms = item.value;
         if (item.number == PROTO_METADATA_REPLICATED_FROM) origin = item.bytes;
@@ -135,7 +135,7 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
         says_last |= item.number == PROTO_METADATA_HIGHEST_SEQUENCE_ID;
     }
     if (rt_reader_failed(&r)) return RT_EPROTO;
-    if (origin.size && source_take(parts.metadata, origin, sequence_ids)) return RT_OK;
+    if (origin.size && source_ids_read(parts.metadata, origin, sequence_ids)) return RT_OK;
     if (origin.size && sequence_ids->piece.tie == BROKER_PIECE_TIED_TO_SOURCE) {
         sequence_ids->producer = origin;
         sequence_ids->is_replicated = true;
@@ -143,13 +143,13 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
         return RT_OK;
     }
     bool is_unnumbered = (uint64_t)sequence_ids->last == PROTO_METADATA_UNNUMBERED;
-    if (is_unnumbered && !origin.size && move_take(move, sequence_ids)) return RT_OK;
+    if (is_unnumbered && !origin.size && move_mark_apply(move, sequence_ids)) return RT_OK;
     if (is_unnumbered) sequence_ids->is_counted = false;
     if (sequence_ids->last < sequence_ids->first) sequence_ids->last = sequence_ids->first;
     sequence_ids->is_partial = outside.chunk + 1 < outside.chunks;
     if (says_last || outside.messages < 2 || outside.is_encrypted) return RT_OK;
     sequence_ids->last = outside.compression
-                             ? compressed_last(parts.payload, &outside, sequence_ids->last)
-                             : batch_last(parts.payload, sequence_ids->last);
+                             ? compressed_last_sequence(parts.payload, &outside, sequence_ids->last)
+                             : batch_last_sequence(parts.payload, sequence_ids->last);
     return RT_OK;
 }

@@ -217,7 +217,7 @@ static void make_again(struct broker_delay_file *file, rt_err err) {
     rt_log_warn("broker",
                 "delays cannot be read, the log is read again topic=%s ledger=%" PRId64 " err=%s",
                 file->delaying->part.topic->full, file->id, rt_err_name(err));
-    broker_delaying_again(file->delaying);
+    broker_delaying_reset(file->delaying);
 }
 
 static void on_piece(struct ledger_read *read, rt_err err) {
@@ -229,7 +229,7 @@ static void on_piece(struct ledger_read *read, rt_err err) {
     file->is_busy = false;
     if (is_final(err) && file->run && !self->is_closing) make_again(file, err);
     if (!err && file->run && !self->is_closing)
-        broker_delaying_look(self);  // after an error, the timer runs it in a second
+        broker_delaying_check_due(self);  // after an error, the timer runs it in a second
     else
         step(file);
     broker_topic_drop(self->part.topic);
@@ -316,7 +316,7 @@ static void load_next(struct broker_delaying *self) {
     self->is_loading = false;
     rt_log_info("broker", "delays loaded topic=%s entries=%" PRIu64, self->part.topic->full,
                 self->index.later.count);
-    broker_delaying_look(self);
+    broker_delaying_check_due(self);
     broker_topic_wake(self->part.topic);
 }
 

@@ -27,7 +27,7 @@ static uint64_t now_ms_of(const struct broker_topic *topic) {
 
 // TIME
 
-static void arm(struct broker_delaying *self, uint64_t at_ms) {
+static void timer_arm(struct broker_delaying *self, uint64_t at_ms) {
     uint64_t now_ms = now_ms_of(self->part.topic);
     uint64_t wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
     if (wait_ms > 2 * PREFETCH_LEAD_MS && !self->recipient) wait_ms -= PREFETCH_LEAD_MS;
@@ -36,10 +36,10 @@ static void arm(struct broker_delaying *self, uint64_t at_ms) {
     rt_timer_after(&self->timer, wait_ms * RT_NS_PER_MS);
 }
 
-static void give(struct broker_topic *topic, const uint64_t *ordinals, size_t count) {
+static void due_announce(struct broker_topic *topic, const uint64_t *ordinals, size_t count) {
     struct broker_subscription *subscription, *next;
     HASH_ITER (hh, topic->subscriptions, subscription, next) {
-        for (size_t i = 0; i < count; i++) broker_subscription_due(subscription, ordinals[i]);
+        for (size_t i = 0; i < count; i++) broker_subscription_mark_due(subscription, ordinals[i]);
     }
 }
 
@@ -66,8 +66,9 @@ static bool is_held(const struct broker_topic *topic) {
 }
 
 // Takes due entries out of the index in steps of SLICE_MS, so that entries that were due first come
-// first. If a piece has to be read from a ledger, broker_delaying_look runs again after the read.
-static size_t take(struct broker_delays *index, uint64_t now_ms, uint64_t ordinals[TAKE_MAX]) {
+// first. If a piece has to be read from a ledger, broker_delaying_check_due runs again after the
+// read.
+static size_t due_pop(struct broker_delays *index, uint64_t now_ms, uint64_t ordinals[TAKE_MAX]) {
     uint64_t next_ms = broker_delays_next_ms(index);
     size_t count = 0;
     while (count < TAKE_MAX && next_ms <= now_ms) {
@@ -81,24 +82,24 @@ static size_t take(struct broker_delays *index, uint64_t now_ms, uint64_t ordina
     return count;
 }
 
-void broker_delaying_look(struct broker_delaying *self) {
+void broker_delaying_check_due(struct broker_delaying *self) {
     uint64_t ordinals[TAKE_MAX], now_ms = now_ms_of(self->part.topic);
     if (self->is_closing || self->is_loading) return;
     if (self->recipient) return self->recipient->due(self->recipient);
     self->is_held = broker_delays_next_ms(&self->index) <= now_ms && is_held(self->part.topic);
-    if (self->is_held) return arm(self, now_ms + RECHECK_MS);
-    size_t count = take(&self->index, now_ms, ordinals);
+    if (self->is_held) return timer_arm(self, now_ms + RECHECK_MS);
+    size_t count = due_pop(&self->index, now_ms, ordinals);
     uint64_t next_ms = broker_delays_next_ms(&self->index);
-    give(self->part.topic, ordinals, count);
+    due_announce(self->part.topic, ordinals, count);
     if (count == TAKE_MAX)
-        arm(self, now_ms);
+        timer_arm(self, now_ms);
     else if (next_ms != UINT64_MAX)
-        arm(self, next_ms > now_ms ? next_ms : now_ms + RECHECK_MS);
+        timer_arm(self, next_ms > now_ms ? next_ms : now_ms + RECHECK_MS);
     broker_delay_prefetch(self, now_ms);
 }
 
 static void timer_fire(struct rt_timer *timer) {
-    broker_delaying_look(rt_container_of(timer, struct broker_delaying, timer));
+    broker_delaying_check_due(rt_container_of(timer, struct broker_delaying, timer));
 }
 
 // LIFE
@@ -108,7 +109,7 @@ static void index_init(struct broker_delaying *self) {
                        &broker_delay_store_events, self->part.topic->settings.delay_run_entries);
 }
 
-static struct broker_delaying *delaying_get(struct broker_topic *topic) {
+static struct broker_delaying *delaying_ensure(struct broker_topic *topic) {
     struct broker_delaying *self = delaying_of(topic);
     if (self) return self;
     self = RT_NEW(struct broker_delaying);
@@ -126,13 +127,13 @@ static void on_settings_change(struct broker_topic *topic) {
     if (delaying_of(topic)) return;
     for (size_t i = 0; i < info->property_count; i++) {
         if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(BROKER_DELAY_PROPERTY)))
-            broker_delay_store_load(delaying_get(topic), info->properties[i].value);
+            broker_delay_store_load(delaying_ensure(topic), info->properties[i].value);
     }
 }
 
 // Subscriptions may have skipped entries that were in the index. So their consumers are
 // disconnected, and when they subscribe again, dispatch starts at the mark-delete position.
-void broker_delaying_again(struct broker_delaying *self) {
+void broker_delaying_reset(struct broker_delaying *self) {
     struct broker_subscription *subscription, *next;
     broker_delays_fini(&self->index);
     index_init(self);
@@ -163,14 +164,14 @@ static void destroy(struct broker_part *part) {
 
 struct broker_delaying *broker_delaying_take_over(struct broker_topic *topic,
                                                   struct broker_delay_recipient *recipient) {
-    struct broker_delaying *self = delaying_get(topic);
+    struct broker_delaying *self = delaying_ensure(topic);
     self->recipient = recipient;
     return self;
 }
 
 void broker_delaying_add(struct broker_delaying *self, uint64_t ordinal, uint64_t at_ms) {
     broker_delays_add(&self->index, ordinal, at_ms);
-    if (at_ms < self->armed_ms || !rt_timer_is_armed(&self->timer)) arm(self, at_ms);
+    if (at_ms < self->armed_ms || !rt_timer_is_armed(&self->timer)) timer_arm(self, at_ms);
 }
 
 uint64_t broker_delaying_pop(struct broker_delaying *self, uint64_t tick_ms) {
@@ -179,8 +180,8 @@ uint64_t broker_delaying_pop(struct broker_delaying *self, uint64_t tick_ms) {
     const uint64_t ordinal = broker_delays_pop(&self->index, until_ms);
     const uint64_t next_ms = ordinal ? UINT64_MAX : broker_delays_next_ms(&self->index);
     if (next_ms == UINT64_MAX) return ordinal;
-    arm(self,
-        next_ms > until_ms ? (next_ms + tick_ms - 1) / tick_ms * tick_ms : now_ms + RECHECK_MS);
+    timer_arm(self, next_ms > until_ms ? (next_ms + tick_ms - 1) / tick_ms * tick_ms
+                                       : now_ms + RECHECK_MS);
     return 0;
 }
 
@@ -193,7 +194,7 @@ static bool is_dispatch_paused(const struct broker_part *part,
            rt_container_of(part, const struct broker_delaying, part)->is_loading;
 }
 
-// Adds the entry to the index if it is not due yet. broker_subscription_due is called later.
+// Adds the entry to the index if it is not due yet. broker_subscription_mark_due is called later.
 static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
                                                   const struct managed_entry *entry,
                                                   const struct broker_entry_facts *facts) {
@@ -204,7 +205,7 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
         return BROKER_DISPATCH_SEND;
     uint64_t at_ms = (uint64_t)facts->deliver_at_ms + 1;  // clients cut off fractions
     if (at_ms <= now_ms_of(topic)) return BROKER_DISPATCH_SEND;
-    broker_delaying_add(delaying_get(topic), entry->ordinal, at_ms);
+    broker_delaying_add(delaying_ensure(topic), entry->ordinal, at_ms);
     return BROKER_DISPATCH_DEFER;
 }
 
@@ -214,7 +215,7 @@ static uint64_t next_deliverable(struct broker_part *part,
     struct broker_delaying *self = rt_container_of(part, struct broker_delaying, part);
     if (self->is_held && has_none_left(subscription)) {
         self->is_held = false;
-        arm(self, now_ms_of(part->topic));
+        timer_arm(self, now_ms_of(part->topic));
     }
     return broker_ordinal_set_next_free(&self->index.later, from);
 }

@@ -94,9 +94,9 @@ uint64_t broker_delaying_count(const struct broker_topic *topic);  // delayed en
 size_t broker_delaying_bytes(const struct broker_topic *topic);
 
 // INTERNAL: functions that the files of this folder share.
-void broker_delaying_look(struct broker_delaying *self);  // delivers entries that are due
+void broker_delaying_check_due(struct broker_delaying *self);  // delivers entries that are due
 // Drops the index and builds it again from the messages.
-void broker_delaying_again(struct broker_delaying *self);
+void broker_delaying_reset(struct broker_delaying *self);
 void broker_delay_prefetch(struct broker_delaying *self, uint64_t now_ms);  // if it is time to
 extern const struct broker_delay_events broker_delay_store_events;
 void broker_delay_store_load(struct broker_delaying *self, struct rt_bytes ids);

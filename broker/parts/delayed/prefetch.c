@@ -63,7 +63,7 @@ static void read_next(struct broker_delaying *self) {
     while (count < MANAGED_GATHER_MAX &&
            (ordinal = broker_ordinal_set_next(&prefetch->ordinals, ordinal + 1))) {
         if (broker_ordinal_set_has(&self->index.later, ordinal) && is_wanted(topic, ordinal) &&
-            !managed_ledger_is_at_hand(topic->log, ordinal) &&
+            !managed_ledger_is_in_tail(topic->log, ordinal) &&
             (count || !managed_ledger_reads_tiered(topic->log, ordinal)))
             ordinals[count++] = ordinal;
         else

@@ -68,7 +68,7 @@ static void on_loop_stop(struct broker_common *common) {
 }
 
 // Returns NULL unless the topic's namespace has a standby record.
-static const struct former_standby_space *space_of(const struct broker_topic *topic) {
+static const struct former_standby_space *namespace_of(const struct broker_topic *topic) {
     struct broker_common *common = broker_common_of(topic->topics, &broker_part_former_standby);
     if (!common) return NULL;
     const struct former_standby_space *at =
@@ -154,7 +154,7 @@ static bool holds_unsent(const struct broker_topic *topic) {
 }
 
 // Offsets were equal in both clusters, except in system topics and in TOPIC-unsent.
-static bool may_leap(const struct broker_topic *topic) {
+static bool may_jump_offsets(const struct broker_topic *topic) {
     return !managed_ledger_is_shadow(topic->log) && !broker_topic_is_internal(&topic->name) &&
            !holds_unsent(topic);
 }
@@ -168,7 +168,7 @@ static void changes_plan(struct conversion *self, const struct former_standby_ru
         if (is_among(dropped_properties, info->properties[i].key))
             change_add(self, rt_arena_text(&self->arena, info->properties[i].key), NULL);
     }
-    if (may_leap(self->topic)) offsets_plan(self, rule);
+    if (may_jump_offsets(self->topic)) offsets_plan(self, rule);
 }
 
 static void conversion_free(struct conversion *self) {
@@ -213,7 +213,7 @@ static struct tail tail_of(const struct broker_ledger_list *spans, const json_t 
 }
 
 // Returns one range around all uncopied tails; `last` is 0 if there is none.
-static struct tail uncopied_of(const struct managed_ledger *log) {
+static struct tail uncopied_tail_of(const struct managed_ledger *log) {
     const struct rt_bytes text = managed_ledger_property(log, TAILS_KEY);
     struct tail around = {0};
     json_t *record = NULL;
@@ -263,7 +263,7 @@ static void tail_keep(struct conversion *self, struct tail tail) {
 // THE ROW
 
 static bool topic_convert(struct broker_topic *topic) {
-    const struct former_standby_space *space = space_of(topic);
+    const struct former_standby_space *space = namespace_of(topic);
     if (!space) return false;
     if (space->is_damaged) {
         broker_topic_fail(topic, RT_ECORRUPT, "the standby record of its namespace is damaged");
@@ -276,7 +276,7 @@ static bool topic_convert(struct broker_topic *topic) {
         conversion_free(self);
         return false;
     }
-    const struct tail tail = uncopied_of(topic->log);
+    const struct tail tail = uncopied_tail_of(topic->log);
     if (tail.last)
         tail_keep(self, tail);
     else
@@ -288,7 +288,7 @@ static bool topic_convert(struct broker_topic *topic) {
 // them.
 static void on_settings_change(struct broker_topic *topic) {
     struct broker_settings *settings = &topic->settings;
-    if (!space_of(topic) || !holds_unsent(topic)) return;
+    if (!namespace_of(topic) || !holds_unsent(topic)) return;
     settings->ttl_s = settings->subscription_expiry_min = 0;
     settings->quota_bytes = settings->quota_s = -1;
     settings->deletes_idle = false;
@@ -322,7 +322,7 @@ static void numbers_drop(struct broker_subscription *subscription) {
 }
 
 static void cursor_convert(struct broker_subscription *subscription) {
-    if (!space_of(subscription->topic)) return;
+    if (!namespace_of(subscription->topic)) return;
     separate_unmark(subscription);
     numbers_drop(subscription);
 }

@@ -3,7 +3,7 @@
 #include "broker/names/former_standby.h"
 #include "runtime/log.h"
 
-static void next(struct former_standby *self);
+static void namespace_next(struct former_standby *self);
 static void record_read(struct former_standby *self);
 
 static struct former_standby *self_of(struct meta_record_op *op) {
@@ -25,14 +25,14 @@ static bool has_finished(struct former_standby *self, rt_err err) {
 
 // ONE NAMESPACE
 
-static void space_end(struct former_standby *self, bool exists) {
+static void namespace_end(struct former_standby *self, bool exists) {
     if (exists) {
         self->space->next = self->spaces;
         self->spaces = self->space;
     }
     self->names++;
     self->name_count--;
-    next(self);
+    namespace_next(self);
 }
 
 static void on_written(struct meta_record_op *op, rt_err err) {
@@ -44,7 +44,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
                     "standby namespaces are replaced by standby clusters: standby mode is turned "
                     "off, and both clusters accept producers namespace=%.*s",
                     (int)self->space->name.size, (const char *)self->space->name.data);
-    space_end(self, !err);
+    namespace_end(self, !err);
 }
 
 static void on_read(struct meta_record_op *op, rt_err err) {
@@ -53,7 +53,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     struct rt_buf changed = {0};
     json_t *record = NULL;
     if (has_finished(self, err)) return;
-    if (err || !op->data.size) return space_end(self, false);
+    if (err || !op->data.size) return namespace_end(self, false);
     space->is_damaged =
         rt_json_parse(op->data, &record, NULL) != RT_OK || !former_standby_is_valid(record);
     if (space->is_damaged)
@@ -65,7 +65,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         rt_json_print(record, &changed);
     space->rule = former_standby_rule_of(record);
     json_decref(record);
-    if (!changed.size) return space_end(self, true);
+    if (!changed.size) return namespace_end(self, true);
     meta_record_write(self->records, op, rt_bytes_of(self->path), rt_buf_bytes(&changed),
                       op->version, on_written);
     rt_buf_fini(&changed);
@@ -77,7 +77,7 @@ static void record_read(struct former_standby *self) {
                        on_read);
 }
 
-static void space_begin(struct former_standby *self) {
+static void namespace_begin(struct former_standby *self) {
     const char *name = rt_arena_print(&self->arena, "%.*s/%.*s", (int)self->tenants->size,
                                       (const char *)self->tenants->data, (int)self->names->size,
                                       (const char *)self->names->data);
@@ -94,7 +94,7 @@ static void on_names(struct meta_record_op *op, rt_err err) {
     if (has_finished(self, err)) return;
     self->names = op->names;
     self->name_count = err ? 0 : op->name_count;
-    next(self);
+    namespace_next(self);
 }
 
 static void tenant_begin(struct former_standby *self) {
@@ -104,8 +104,8 @@ static void tenant_begin(struct former_standby *self) {
     meta_record_list(self->records, &self->op, rt_bytes_of(path), &self->arena, NULL, on_names);
 }
 
-static void next(struct former_standby *self) {
-    if (self->name_count) return space_begin(self);
+static void namespace_next(struct former_standby *self) {
+    if (self->name_count) return namespace_begin(self);
     self->tenants++;
     self->tenant_count--;
     tenant_begin(self);

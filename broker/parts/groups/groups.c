@@ -59,7 +59,7 @@ struct broker_group *broker_group_next(const struct broker_topics *topics,
     return next ? &next->base : NULL;
 }
 
-static struct group *find(const struct groups *all, const char *name) {
+static struct group *group_find(const struct groups *all, const char *name) {
     struct group *group = NULL;
     HASH_FIND(hh, all->items, name, strlen(name), group);
     return group;
@@ -67,7 +67,7 @@ static struct group *find(const struct groups *all, const char *name) {
 
 struct broker_group *broker_group_find(const struct broker_topics *topics, const char *name) {
     const struct groups *all = groups_of(topics);
-    struct group *group = all ? find(all, name) : NULL;
+    struct group *group = all ? group_find(all, name) : NULL;
     return group ? &group->base : NULL;
 }
 
@@ -107,14 +107,14 @@ static void limit_set(struct group *group, enum broker_flow flow, struct broker_
     broker_group_share(&group->base, flow, &limit);  // until the limits are divided again
 }
 
-static void record_take(struct group *group, const json_t *record) {
+static void record_apply(struct group *group, const json_t *record) {
     limit_set(group, BROKER_FLOW_PUBLISH,
               limit_of(record, "publishRateInMsgs", "publishRateInBytes"));
     limit_set(group, BROKER_FLOW_DISPATCH,
               limit_of(record, "dispatchRateInMsgs", "dispatchRateInBytes"));
 }
 
-static void maybe_free(struct group *group) {
+static void group_free_if_unused(struct group *group) {
     struct groups *all = group->all;
     struct broker_topics *topics = all->common.topics;
     if (!rt_list_is_empty(&group->topics) || group->is_reading) return;
@@ -134,11 +134,11 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     struct group *group = rt_container_of(op, struct group, record);
     json_t *record = NULL;
     group->is_reading = false;
-    if (rt_list_is_empty(&group->topics)) return maybe_free(group);
+    if (rt_list_is_empty(&group->topics)) return group_free_if_unused(group);
     if (err == RT_ECANCELED) return record_read(group);  // topics have joined it since
     if (!err) err = rt_json_parse(op->data, &record, NULL);
     // Without a record the group has no limits. After any other error the last ones stay.
-    if (!err || err == RT_ENOTFOUND) record_take(group, record);
+    if (!err || err == RT_ENOTFOUND) record_apply(group, record);
     json_decref(record);
     if (err && err != RT_ENOTFOUND) {
         rt_log_warn("broker", "the limits of a resource group cannot be read group=%s err=%s",
@@ -183,8 +183,8 @@ static void turn_fire(struct rt_timer *timer) {
     }
 }
 
-static struct group *group_get(struct groups *all, const char *name) {
-    struct group *group = find(all, name);
+static struct group *group_ensure(struct groups *all, const char *name) {
+    struct group *group = group_find(all, name);
     struct broker_topics *topics = all->common.topics;
     size_t size = strlen(name);
     if (group) return group;
@@ -202,7 +202,7 @@ static struct group *group_get(struct groups *all, const char *name) {
     return group;
 }
 
-static void leave(struct member *member) {
+static void group_leave(struct member *member) {
     struct group *group = member->group;
     member->group = NULL;
     member->is_waiting = false;
@@ -210,10 +210,10 @@ static void leave(struct member *member) {
     rt_list_remove(&member->link);
     if (!rt_list_is_empty(&group->topics)) return;
     if (group->is_reading) meta_record_cancel(&group->record);
-    maybe_free(group);
+    group_free_if_unused(group);
 }
 
-static void join(struct broker_topic *topic, const char *name) {
+static void group_join(struct broker_topic *topic, const char *name) {
     struct broker_part *part = broker_part_of(topic, &broker_part_groups);
     struct groups *all = groups_of(topic->topics);
     if (part && member_of(part)->group && strcmp(member_of(part)->group->name, name) == 0) return;
@@ -223,8 +223,8 @@ static void join(struct broker_topic *topic, const char *name) {
     }
     struct member *member = member_of(part);
     const struct broker_traffic *out = broker_passed(topic->out);
-    struct group *group = *name ? group_get(all, name) : NULL;
-    leave(member);
+    struct group *group = *name ? group_ensure(all, name) : NULL;
+    group_leave(member);
     member->group = group;
     member->seen = (struct broker_group_usage){out->messages.count, out->bytes.count};
     if (group) rt_list_push_back(&group->topics, &member->link);
@@ -255,12 +255,12 @@ static void on_settings_change(struct broker_topic *topic) {
     if (!group)
         group = name_read(broker_namespace_record(&topic->topics->spaces, space),
                           "resource_group_name");
-    if (part || group) join(topic, group ? json_string_value(group) : "");
+    if (part || group) group_join(topic, group ? json_string_value(group) : "");
     json_decref(group);
 }
 
 static void destroy(struct broker_part *part) {
-    leave(member_of(part));
+    group_leave(member_of(part));
     rt_free(member_of(part));
 }
 
@@ -304,9 +304,9 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
 }
 
 // Slows down all producers of the topic, since it is not known which one sent the entry.
-static struct broker_pieces *groups_pass(struct broker_part *part,
-                                         const struct broker_entry_facts *facts,
-                                         struct rt_slice entry) {
+static struct broker_pieces *publish_charge(struct broker_part *part,
+                                            const struct broker_entry_facts *facts,
+                                            struct rt_slice entry) {
     struct group *group = member_of(part)->group;
     if (!group) return NULL;
     charge(group, BROKER_FLOW_PUBLISH, facts->messages, entry.size);
@@ -329,9 +329,9 @@ static void delivered_charge(struct member *member) {
     member->seen = (struct broker_group_usage){out->messages.count, out->bytes.count};
 }
 
-static enum broker_dispatch_decision groups_see(struct broker_subscription *subscription,
-                                                const struct managed_entry *entry,
-                                                const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision dispatch_decide(struct broker_subscription *subscription,
+                                                     const struct managed_entry *entry,
+                                                     const struct broker_entry_facts *facts) {
     struct broker_part *part = broker_part_of(subscription->topic, &broker_part_groups);
     struct member *member = part ? member_of(part) : NULL;
     (void)entry;
@@ -378,7 +378,7 @@ const struct broker_part_kind broker_part_groups = {
     .on_settings_change = on_settings_change,
     .destroy = destroy,
     .check_publish = check_publish,
-    .on_nonpersistent_entry = groups_pass,
-    .filter_entry = groups_see,
+    .on_nonpersistent_entry = publish_charge,
+    .filter_entry = dispatch_decide,
     .get_blocked_reason = groups_explain,
 };

@@ -7,7 +7,7 @@ struct holds {
     uint64_t ticket;  // 0: none
 };
 
-static struct holds *holds_of(struct broker_topic *topic) {
+static struct holds *holds_ensure(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_holds);
     if (part) return rt_container_of(part, struct holds, part);
     struct holds *holds = RT_NEW(struct holds);
@@ -16,13 +16,13 @@ static struct holds *holds_of(struct broker_topic *topic) {
 }
 
 uint64_t broker_holds_ticket(struct broker_topic *topic) {
-    struct holds *holds = holds_of(topic);
+    struct holds *holds = holds_ensure(topic);
     while (!holds->ticket) holds->ticket = rt_random_u64(rt_loop_random(topic->loop));
     return holds->ticket;
 }
 
 void broker_holds_end_ticket(struct broker_topic *topic) {
-    holds_of(topic)->ticket = 0;
+    holds_ensure(topic)->ticket = 0;
 }
 
 static void hold_free(struct broker_subscription *subscription) {
@@ -36,7 +36,7 @@ static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct holds, part));
 }
 
-struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uint32_t holders) {
+struct broker_hold *broker_hold_ensure(struct broker_subscription *subscription, uint32_t holders) {
     struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holds);
     struct broker_hold *hold = note ? rt_container_of(note, struct broker_hold, note) : NULL;
     if (hold && hold->count == holders) return hold;

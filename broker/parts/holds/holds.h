@@ -21,7 +21,7 @@ struct broker_hold {
 };
 
 // The result lives as long as the subscription. A different number of holders resets it.
-struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uint32_t holders);
+struct broker_hold *broker_hold_ensure(struct broker_subscription *subscription, uint32_t holders);
 
 // A random number, not 0, that stays the same until it is ended or the topic is closed.
 uint64_t broker_holds_ticket(struct broker_topic *topic);

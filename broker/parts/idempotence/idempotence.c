@@ -98,7 +98,7 @@ static void snapshot_take(struct idempotence *self) {
     self->unsaved_bytes = 0;
 }
 
-static void on_kept(struct managed_op *op, rt_err err) {
+static void on_cursor_flushed(struct managed_op *op, rt_err err) {
     struct keeping *keeping = rt_container_of(op, struct keeping, op);
     struct idempotence *self = keeping->owner;
     if (!err) self->kept = keeping->ordinal;
@@ -115,7 +115,7 @@ static void snapshot_store(struct idempotence *self) {
     self->keeping = RT_NEW(struct keeping);
     self->keeping->owner = self;
     self->keeping->ordinal = self->saved;
-    managed_cursor_flush(self->cursor, &self->keeping->op, on_kept);
+    managed_cursor_flush(self->cursor, &self->keeping->op, on_cursor_flushed);
 }
 
 // The first snapshot costs a ledger, so a quiet partition takes none that would not let anything be
@@ -418,7 +418,7 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
         return refuse(publish, BROKER_REASON_TOO_MANY_REQUESTS,
                       "The tenant has no memory for a further idempotent producer");
     self->table.offset_floor = broker_offsets_floor(part->topic);
-    broker_idempotents_judge(&self->table, publish->sequenced);
+    broker_idempotents_admit(&self->table, publish->sequenced);
     table_recharge(self);
     switch (publish->sequenced->verdict) {
     case BROKER_SEQUENCE_NEXT: self->pending++; return BROKER_PUBLISH_CONTINUE;
@@ -442,13 +442,13 @@ static void before_append(struct broker_part *part, struct broker_publish *publi
         managed_ledger_demand_acks(part->topic->log, publish->sequenced->acks_min);
 }
 
-static void batch_settle(struct idempotence *self, const struct broker_publish *publish,
-                         rt_err err) {
+static void batch_complete(struct idempotence *self, const struct broker_publish *publish,
+                           rt_err err) {
     struct broker_sequenced *batch = publish->sequenced;
     self->pending--;
     batch->range.offset = publish->offset;
     if (err)
-        broker_idempotents_recall(&self->table, batch);
+        broker_idempotents_undo_admit(&self->table, batch);
     else
         broker_idempotents_confirm(&self->table, batch, now_ms(self));
     if (self->has_undecided && publish->is_appended && self->state == STATE_ON)
@@ -457,7 +457,7 @@ static void batch_settle(struct idempotence *self, const struct broker_publish *
 
 static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct idempotence *self = idempotence_of(part);
-    if (publish->sequenced) batch_settle(self, publish, err);
+    if (publish->sequenced) batch_complete(self, publish, err);
     if (err || self->state != STATE_ON) return;
     uint64_t producers = HASH_COUNT(self->table.by_id);
     self->known = publish->add.ordinal;

@@ -115,7 +115,7 @@ static enum broker_sequence_verdict verdict_of(const struct broker_idempotents *
     return may_skip && is_ahead ? BROKER_SEQUENCE_NEXT : BROKER_SEQUENCE_OUT_OF_ORDER;
 }
 
-void broker_idempotents_judge(struct broker_idempotents *table, struct broker_sequenced *batch) {
+void broker_idempotents_admit(struct broker_idempotents *table, struct broker_sequenced *batch) {
     struct broker_idempotent *producer = producer_find(table, batch->producer_id);
     const struct broker_sequence_range *original = producer ? original_find(producer, batch) : NULL;
     batch->verdict = original ? BROKER_SEQUENCE_DUPLICATE : verdict_of(table, producer, batch);
@@ -129,8 +129,8 @@ void broker_idempotents_judge(struct broker_idempotents *table, struct broker_se
 
 // OUTCOMES
 
-static void batch_note(struct broker_idempotents *table, struct broker_idempotent *producer,
-                       const struct broker_sequenced *batch, uint64_t written_ms) {
+static void batch_record(struct broker_idempotents *table, struct broker_idempotent *producer,
+                         const struct broker_sequenced *batch, uint64_t written_ms) {
     bool continues_txn = producer->txn_offset >= 0 && producer->txn.most == batch->txn.most &&
                          producer->txn.least == batch->txn.least;
     if (!batch->has_txn || !continues_txn)
@@ -154,11 +154,11 @@ void broker_idempotents_confirm(struct broker_idempotents *table,
     struct broker_idempotent *producer = producer_find(table, batch->producer_id);
     assert(producer && producer->pending);
     producer->pending--;
-    batch_note(table, producer, batch, now_ms);
+    batch_record(table, producer, batch, now_ms);
 }
 
-void broker_idempotents_recall(struct broker_idempotents *table,
-                               const struct broker_sequenced *batch) {
+void broker_idempotents_undo_admit(struct broker_idempotents *table,
+                                   const struct broker_sequenced *batch) {
     struct broker_idempotent *producer = producer_find(table, batch->producer_id);
     assert(producer && producer->pending);
     bool is_newest = producer->pending_end == range_end(&batch->range);
@@ -169,8 +169,8 @@ void broker_idempotents_recall(struct broker_idempotents *table,
 void broker_idempotents_replay(struct broker_idempotents *table,
                                const struct broker_sequenced *batch, uint64_t written_ms) {
     struct broker_idempotent *producer = producer_find(table, batch->producer_id);
-    batch_note(table, producer ? producer : producer_new(table, batch->producer_id), batch,
-               written_ms);
+    batch_record(table, producer ? producer : producer_new(table, batch->producer_id), batch,
+                 written_ms);
 }
 
 // SNAPSHOTS. The value of a number is the time of the producer's last write. Its name is the base64

@@ -44,13 +44,13 @@ void broker_idempotents_init(struct broker_idempotents *table);
 void broker_idempotents_clear(struct broker_idempotents *table);  // no batch is pending
 
 // Sets the verdict. With BROKER_SEQUENCE_NEXT the batch is pending until one of the next two calls.
-void broker_idempotents_judge(struct broker_idempotents *table, struct broker_sequenced *batch);
+void broker_idempotents_admit(struct broker_idempotents *table, struct broker_sequenced *batch);
 void broker_idempotents_confirm(struct broker_idempotents *table,
                                 const struct broker_sequenced *batch, uint64_t now_ms);
 // Takes back a pending batch that was not stored. It must be its producer's newest one, or the
 // later ones must fail, too.
-void broker_idempotents_recall(struct broker_idempotents *table,
-                               const struct broker_sequenced *batch);
+void broker_idempotents_undo_admit(struct broker_idempotents *table,
+                                   const struct broker_sequenced *batch);
 // Takes a batch that was found in the log, whatever its numbers are.
 void broker_idempotents_replay(struct broker_idempotents *table,
                                const struct broker_sequenced *batch, uint64_t written_ms);

@@ -29,7 +29,7 @@ static int64_t now_ms(const struct broker_topic *topic) {
 
 // Whether bookies are filling up, and the topic may release ledgers to help them. The settings must
 // be known.
-static bool is_pressed(const struct broker_offload *self) {
+static bool is_under_pressure(const struct broker_offload *self) {
     const struct broker_topic *topic = self->part.topic;
     return broker_pressure_is_high(topic->topics) &&
            broker_offload_release_plan(topic, self->settings, &(struct managed_release){0});
@@ -47,7 +47,7 @@ struct topic_run {
 
 static void topic_check(struct broker_offload *self);
 
-static void failure_note(struct broker_offload *self, const struct offload_run *run, rt_err err) {
+static void failure_record(struct broker_offload *self, const struct offload_run *run, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     self->failure_ms = now_ms(topic);
     rt_free(self->failure);
@@ -60,7 +60,7 @@ static void failure_note(struct broker_offload *self, const struct offload_run *
     self->next_ns = rt_loop_now(topic->loop) + rt_backoff_max_ns(RT_RETRY_RARE, ++self->failures);
 }
 
-static void success_note(struct broker_offload *self, const struct offload_run *run) {
+static void success_record(struct broker_offload *self, const struct offload_run *run) {
     if (self->failures)
         rt_log_info("offload", "ledgers are offloaded again topic=%s", self->part.topic->full);
     self->failures = 0;
@@ -69,7 +69,7 @@ static void success_note(struct broker_offload *self, const struct offload_run *
 }
 
 // RT_EBUSY does not count as a failure, since it ends soon after the start of the cluster.
-static void cleaning_note(struct broker_offload *self, rt_err err) {
+static void cleanup_result_record(struct broker_offload *self, rt_err err) {
     self->is_clean = !err;
     if (err == RT_EBUSY) return;
     self->cleaning_failures = err ? self->cleaning_failures + 1 : 0;
@@ -77,7 +77,8 @@ static void cleaning_note(struct broker_offload *self, rt_err err) {
                         rt_retry_ns(self->part.topic->loop, RT_RETRY_RARE, self->cleaning_failures);
 }
 
-static void answer_note(struct broker_offload *self, const struct offload_run *run, rt_err err) {
+static void request_result_record(struct broker_offload *self, const struct offload_run *run,
+                                  rt_err err) {
     self->asked = err ? BROKER_OFFLOAD_ERROR : BROKER_OFFLOAD_SUCCESS;
     self->first_not = self->wanted;
     if (!err) return;
@@ -88,23 +89,23 @@ static void answer_note(struct broker_offload *self, const struct offload_run *r
 
 static void run_start(struct broker_offload *self, enum cause cause);
 
-static void on_run(struct offload_run *run, rt_err err) {
+static void on_run_done(struct offload_run *run, rt_err err) {
     struct topic_run *own = rt_container_of(run, struct topic_run, run);
     struct broker_offload *self = own->self;
     struct broker_topic *topic = self->part.topic;
     self->run = NULL;
     self->spare_attempt = run->spare_attempt;
     if (run->last_ledger >= 0) self->last_ledger = run->last_ledger;
-    if (own->cause == CAUSE_OPERATOR) answer_note(self, run, err);
+    if (own->cause == CAUSE_OPERATOR) request_result_record(self, run, err);
     if (run->cleans) {
-        cleaning_note(self, err);
+        cleanup_result_record(self, err);
     } else if (err) {
         self->is_clean = false;
-        if (err != RT_ECANCELED) failure_note(self, run, err);
+        if (err != RT_ECANCELED) failure_record(self, run, err);
     } else {
-        success_note(self, run);
+        success_record(self, run);
     }
-    if (run->offloaded) broker_offsets_note_offload(topic);
+    if (run->offloaded) broker_offsets_on_offload(topic);
     rt_free(own);
     if (topic->state == BROKER_TOPIC_READY && self->starts_asked)
         run_start(self, CAUSE_OPERATOR);
@@ -125,7 +126,7 @@ static void run_start(struct broker_offload *self, enum cause cause) {
                                     .before = cause == CAUSE_PRESSURE ? INT64_MAX : -1,
                                     .cleans = cause == CAUSE_LEFTOVERS,
                                     .spare_attempt = self->spare_attempt,
-                                    .done = on_run};
+                                    .done = on_run_done};
     self->run = own;
     self->checks_again = false;
     if (cause == CAUSE_OPERATOR) {
@@ -151,7 +152,7 @@ static void topic_check(struct broker_offload *self) {
     struct broker_topic *topic = self->part.topic;
     static const struct offload_settings all = {.threshold_size = 0};
     if (self->run || !may_offload(self)) return;
-    const bool is_early = is_pressed(self);
+    const bool is_early = is_under_pressure(self);
     uint64_t next_ns = self->next_ns;
     if (is_early && next_ns)
         next_ns -=
@@ -165,7 +166,7 @@ static void topic_check(struct broker_offload *self) {
 const char *broker_offload_failure(const struct broker_topic *topic) {
     struct broker_offload *self = broker_offload_of(topic);
     if (!self || !self->failures || !may_offload(self)) return NULL;
-    const bool waits = self->run || is_pressed(self) ||
+    const bool waits = self->run || is_under_pressure(self) ||
                        offload_is_due(&topic->topics->storage->context, topic->log, self->settings);
     return waits ? self->failure : NULL;
 }
@@ -179,15 +180,15 @@ static void leftovers_check(struct broker_offload *self) {
         run_start(self, CAUSE_LEFTOVERS);
 }
 
-static struct broker_offload *offload_need(struct broker_topic *topic);
-static void settings_take_known(struct broker_offload *self);
+static struct broker_offload *offload_ensure(struct broker_topic *topic);
+static void settings_apply_cached(struct broker_offload *self);
 
 rt_err broker_offload_start(struct broker_topic *topic, struct proto_ml_position until) {
     if (broker_topic_is_system(topic) || managed_ledger_is_shadow(topic->log))
         return RT_EUNSUPPORTED;
     if (broker_offload_is_forbidden(topic)) return RT_EACCESS;
-    struct broker_offload *self = offload_need(topic);
-    if (!self->settings) settings_take_known(self);
+    struct broker_offload *self = offload_ensure(topic);
+    if (!self->settings) settings_apply_cached(self);
     if (!self->settings) return RT_EAGAIN;
     if (self->asked == BROKER_OFFLOAD_RUNNING) return RT_EBUSY;
     if (!*self->settings->driver) return RT_EUNSUPPORTED;
@@ -233,8 +234,8 @@ static bool has_two_copies(const struct broker_topic *topic) {
 
 // Lowers `known` to the feature's stored snapshot; the feature may take a newer one for the next
 // release. Returns false while the snapshot is not known.
-static bool snapshot_ask(struct broker_topic *topic, const struct broker_part_kind *kind,
-                         uint64_t *known) {
+static bool feature_limit_trim(struct broker_topic *topic, const struct broker_part_kind *kind,
+                               uint64_t *known) {
     struct broker_part *part = broker_part_of(topic, kind);
     return !part || kind->limit_trim(part, known);
 }
@@ -245,8 +246,9 @@ static void release_begin(struct managed_op *op, rt_err err) {
     struct topic_release *own = rt_container_of(op, struct topic_release, save);
     struct broker_topic *topic = own->self->part.topic;
     uint64_t known = broker_ledger_list_last(managed_ledger_spans(topic->log));
-    if (topic->state != BROKER_TOPIC_READY || !snapshot_ask(topic, &broker_part_dedup, &known) ||
-        !snapshot_ask(topic, &broker_part_idempotence, &known) ||
+    if (topic->state != BROKER_TOPIC_READY ||
+        !feature_limit_trim(topic, &broker_part_dedup, &known) ||
+        !feature_limit_trim(topic, &broker_part_idempotence, &known) ||
         !broker_offload_release_plan(topic, own->self->settings, &own->release))
         return on_released(&own->release, err);
     if (broker_pressure_is_high(topic->topics)) own->release.due_upto = UINT64_MAX;
@@ -292,9 +294,9 @@ static void topic_relieve(struct broker_topic *topic) {
     if (managed_ledger_is_shadow(topic->log) || broker_topic_is_system(topic)) return;
     bool is_large = broker_offload_is_worth_a_rollover(topic, pressure->disk_bytes);
     if (!self && !is_large) return;
-    self = offload_need(topic);
+    self = offload_ensure(topic);
     if (!self->settings) return settings_renew(self);
-    if (is_large && !self->failures && may_offload(self) && is_pressed(self))
+    if (is_large && !self->failures && may_offload(self) && is_under_pressure(self))
         managed_ledger_roll(topic->log);
     topic_check(self);
     release_check(self);
@@ -345,7 +347,7 @@ static struct broker_name owner_name(const struct broker_topic *topic, struct rt
     return broker_name_parse(rt_buf_bytes(full), &name) ? topic->name : name;
 }
 
-static json_t *overrides(const struct broker_offload *self) {
+static json_t *overrides_parse(const struct broker_offload *self) {
     const struct broker_topic *topic = self->part.topic;
     json_t *record = NULL;
     if (managed_ledger_is_shadow(topic->log)) return json_incref(self->source_policies);
@@ -355,27 +357,27 @@ static json_t *overrides(const struct broker_offload *self) {
     return record;
 }
 
-static void intents_equip(const struct broker_topic *topic, const json_t *policy) {
+static void intent_policy_set(const struct broker_topic *topic, const json_t *policy) {
     struct rt_buf text = {0};
     if (offload_policy_has_credentials(policy)) rt_json_print(policy, &text);
     managed_intent_policy_set(topic->log, rt_buf_bytes(&text));
     rt_buf_fini(&text);
 }
 
-static void settings_take(struct broker_offload *self, struct rt_bytes space_record) {
+static void settings_apply(struct broker_offload *self, struct rt_bytes space_record) {
     struct broker_topic *topic = self->part.topic;
     struct rt_buf full = {0};
-    json_t *own = overrides(self), *record = NULL;
+    json_t *own = overrides_parse(self), *record = NULL;
     if (rt_json_parse(space_record, &record, NULL)) record = NULL;
     json_t *policy = broker_offload_policy_complete(topic, json_object_get(own, "offloadPolicies"));
     const struct offload_layers layers = {
         .topic = policy, .space = record, .tenant = owner_name(topic, &full).tenant};
     self->settings = offload_settings_of(topic->topics->storage->context.offload, &layers);
     // Reads prefer the bookies while the topic is loaded, since producers wait for them.
-    managed_ledger_offload_by(topic->log, self->settings,
-                              self->settings->prefers_bookies ||
-                                  topic->state == BROKER_TOPIC_LOADING);
-    intents_equip(topic, policy);
+    managed_ledger_set_offload(topic->log, self->settings,
+                               self->settings->prefers_bookies ||
+                                   topic->state == BROKER_TOPIC_LOADING);
+    intent_policy_set(topic, policy);
     folder_identify(self);
     rt_buf_fini(&full);
     json_decref(policy);
@@ -385,20 +387,20 @@ static void settings_take(struct broker_offload *self, struct rt_bytes space_rec
 
 // The settings are read only after the first rollover. An operator who comes earlier gets the
 // policies of the namespace that are in force for the topic.
-static void settings_take_known(struct broker_offload *self) {
+static void settings_apply_cached(struct broker_offload *self) {
     const struct broker_topic *topic = self->part.topic;
     struct rt_bytes space = broker_name_namespace(&topic->name);
     struct rt_bytes record = broker_namespace_record(&topic->topics->spaces, space);
-    if (record.size) settings_take(self, record);
+    if (record.size) settings_apply(self, record);
 }
 
-static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                     rt_err err) {
+static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                         rt_err err) {
     struct broker_offload *self = rt_container_of(wait, struct broker_offload, space);
     struct broker_topic *topic = self->part.topic;
     bool reads_again = self->reads_again;
     self->is_reading = self->reads_again = false;
-    if (!err && topic->log) settings_take(self, rt_buf_bytes(&space->record));
+    if (!err && topic->log) settings_apply(self, rt_buf_bytes(&space->record));
     if (topic->log) managed_ledger_pause_tiered(topic->log, false);
     if (reads_again) settings_read(self);
     if (self->checks_again) topic_check(self);
@@ -412,7 +414,7 @@ static void settings_read(struct broker_offload *self) {
     if (self->is_reading) return;
     const struct broker_name name = owner_name(topic, &full);
     self->is_reading = true;
-    self->space.done = on_space;
+    self->space.done = on_namespace;
     broker_topic_hold(topic);
     broker_namespace_get(&topic->topics->spaces, name.tenant, name.space, &self->space);
     rt_buf_fini(&full);
@@ -459,7 +461,7 @@ struct broker_offload *broker_offload_of(const struct broker_topic *topic) {
     return part ? offload_of(part) : NULL;
 }
 
-static struct broker_offload *offload_need(struct broker_topic *topic) {
+static struct broker_offload *offload_ensure(struct broker_topic *topic) {
     struct broker_offload *self = broker_offload_of(topic);
     if (self) return self;
     self = RT_NEW(struct broker_offload);
@@ -478,7 +480,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     for (size_t i = 0; i < info->ledger_count; i++) is_needed |= info->ledgers[i].has_offload;
     if (!is_needed) return;
     managed_ledger_pause_tiered(topic->log, true);
-    settings_renew(offload_need(topic));
+    settings_renew(offload_ensure(topic));
 }
 
 // A topic that was loaded again or terminated has closed its last ledger without creating another.
@@ -489,7 +491,7 @@ static bool has_closed_ledger(const struct broker_topic *topic) {
 
 static void on_settings_change(struct broker_topic *topic) {
     bool is_needed = topic->name.is_persistent && has_closed_ledger(topic);
-    struct broker_offload *self = is_needed ? offload_need(topic) : broker_offload_of(topic);
+    struct broker_offload *self = is_needed ? offload_ensure(topic) : broker_offload_of(topic);
     if (topic->name.is_persistent) pressure_watch(topic);
     if (self && self->run && broker_offload_is_forbidden(topic))
         offload_run_cancel(&self->run->run);
@@ -497,7 +499,7 @@ static void on_settings_change(struct broker_topic *topic) {
 }
 
 static void on_ledger_rollover(struct broker_topic *topic) {
-    struct broker_offload *self = offload_need(topic);
+    struct broker_offload *self = offload_ensure(topic);
     self->checks_again = true;
     if (self->settings)
         topic_check(self);

@@ -22,7 +22,7 @@ bool broker_pressure_is_high(const struct broker_topics *topics) {
     return self && self->is_high;
 }
 
-static void step_fire(struct rt_timer *timer) {
+static void topics_visit_fire(struct rt_timer *timer) {
     struct broker_pressure *self = rt_container_of(timer, struct broker_pressure, step);
     for (unsigned i = 0; i < TOPICS_AT_ONCE && self->walk.next; i++) {
         struct broker_topic *topic = self->walk.next;
@@ -65,7 +65,7 @@ void broker_pressure_watch(struct broker_topics *topics) {
     rt_timer_after(&self->check, 0);
 }
 
-void broker_pressure_limit(struct broker_topics *topics, unsigned percent) {
+void broker_pressure_set_limit(struct broker_topics *topics, unsigned percent) {
     struct broker_pressure *self = broker_pressure_of(topics);
     if (self) self->percent = percent;
 }
@@ -78,7 +78,7 @@ void broker_pressure_start(struct broker_topics *topics,
     broker_common_add(topics, &self->common, &broker_part_offload);
     broker_walk_add(topics, &self->walk);
     rt_timer_init(&self->check, topics->loop, check_fire, "offload.pressure");
-    rt_timer_init(&self->step, topics->loop, step_fire, "offload.relief");
+    rt_timer_init(&self->step, topics->loop, topics_visit_fire, "offload.relief");
 }
 
 void broker_pressure_stop(struct broker_common *common) {

@@ -24,7 +24,7 @@ void broker_pressure_stop(struct broker_common *common);
 // Returns NULL once the topics are being closed.
 struct broker_pressure *broker_pressure_of(const struct broker_topics *topics);
 bool broker_pressure_is_high(const struct broker_topics *topics);
-void broker_pressure_limit(struct broker_topics *topics, unsigned percent);  // 100: none
+void broker_pressure_set_limit(struct broker_topics *topics, unsigned percent);  // 100: none
 // Called when a topic may have an offload store. The bookies are polled only from the first call
 // on.
 void broker_pressure_watch(struct broker_topics *topics);

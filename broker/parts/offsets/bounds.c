@@ -22,7 +22,7 @@ static void stable_set(struct broker_offsets *self, struct broker_offset_point p
     self->has_stable = true;
 }
 
-static void on_stable_step(struct broker_offset_walk *walk, rt_err err) {
+static void on_stable_walked(struct broker_offset_walk *walk, rt_err err) {
     struct broker_stable_search *search = rt_container_of(walk, struct broker_stable_search, walk);
     struct broker_offsets *self = search->offsets;
     struct broker_topic *topic = walk->topic;
@@ -49,10 +49,12 @@ static void stable_update(struct broker_offsets *self) {
     if (last <= begin.ordinal)
         return stable_set(self, (struct broker_offset_point){last, begin.offset});
     struct broker_stable_search *search = RT_NEW(struct broker_stable_search);
-    *search = (struct broker_stable_search){
-        .walk = {.topic = topic, .from = {last, -1}, .visit = stable_visit, .done = on_stable_step},
-        .offsets = self,
-        .found = -1};
+    *search = (struct broker_stable_search){.walk = {.topic = topic,
+                                                     .from = {last, -1},
+                                                     .visit = stable_visit,
+                                                     .done = on_stable_walked},
+                                            .offsets = self,
+                                            .found = -1};
     if (!broker_offset_walk_step(&search->walk, UINT64_MAX, 1)) return rt_free(search);
     self->stable_search = search;
     broker_topic_hold(topic);

@@ -18,7 +18,7 @@ struct look {
 };
 
 // Returns false if there are too many incomplete messages.
-static bool chunk_note(struct look *self, struct broker_tied_chunk chunk, uint64_t ordinal) {
+static bool chunk_record(struct look *self, struct broker_tied_chunk chunk, uint64_t ordinal) {
     size_t at = 0;
     while (at < self->count && self->open[at].key != chunk.key) at++;
     if (at < self->count && chunk.is_last) self->open[at] = self->open[--self->count];
@@ -33,7 +33,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     struct look *self = rt_container_of(scan, struct look, scan);
     struct broker_entry_facts facts;
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && facts.is_chunk &&
-        !chunk_note(self, broker_tied_chunk_of(&facts), entry->ordinal))
+        !chunk_record(self, broker_tied_chunk_of(&facts), entry->ordinal))
         managed_scan_stop(scan);
 }
 

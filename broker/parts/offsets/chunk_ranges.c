@@ -40,7 +40,7 @@ struct broker_chunk_ranges {
     } items[RANGES_MAX];
 };
 
-static int64_t now_of(const struct broker_offsets *self) {
+static int64_t now_ms_of(const struct broker_offsets *self) {
     return (int64_t)broker_stats_now_ms(self->part.topic->topics);
 }
 
@@ -48,7 +48,7 @@ static int64_t timeout_of(bool has_copies) {
     return has_copies ? COPY_OPEN_MS : OPEN_MS;
 }
 
-static size_t count_of(const struct broker_offsets *self) {
+static size_t range_count_of(const struct broker_offsets *self) {
     return self->ranges ? self->ranges->count : 0;
 }
 
@@ -60,7 +60,7 @@ static uint64_t farthest_before(uint64_t ordinal) {
     return ordinal > BROKER_CHUNK_DISTANCE_MAX ? ordinal - BROKER_CHUNK_DISTANCE_MAX : 0;
 }
 
-static uint64_t last_of(const struct broker_offsets *self) {
+static uint64_t last_ordinal_of(const struct broker_offsets *self) {
     return broker_ledger_list_last(broker_offsets_spans(self));
 }
 
@@ -75,9 +75,9 @@ static uint64_t last_uncounted(const struct broker_offsets *self) {
 }
 
 static void ranges_prune(struct broker_offsets *self) {
-    for (size_t i = count_of(self); i--;) {
+    for (size_t i = range_count_of(self); i--;) {
         struct range *range = &self->ranges->items[i];
-        if (range->until_ms > now_of(self)) continue;
+        if (range->until_ms > now_ms_of(self)) continue;
         range->until_ms = 0;
         if (ledger_of(self, range->before + 1) >= ledger_of(self, range->last))
             *range = self->ranges->items[--self->ranges->count];
@@ -93,7 +93,7 @@ static struct range union_of(struct range a, struct range b) {
 }
 
 // Merges the two chunk ranges whose union is shortest, closed ones if possible.
-static void nearest_join(struct broker_chunk_ranges *ranges) {
+static void nearest_ranges_merge(struct broker_chunk_ranges *ranges) {
     size_t kept = 0, dropped = 1;
     uint64_t least = UINT64_MAX;
     for (size_t i = 0; i < ranges->count; i++) {
@@ -110,7 +110,7 @@ static void nearest_join(struct broker_chunk_ranges *ranges) {
     ranges->items[dropped] = ranges->items[--ranges->count];
 }
 
-static struct broker_chunk_ranges *ranges_get(struct broker_offsets *self) {
+static struct broker_chunk_ranges *ranges_ensure(struct broker_offsets *self) {
     if (!self->ranges) self->ranges = RT_NEW(struct broker_chunk_ranges);
     return self->ranges;
 }
@@ -121,19 +121,19 @@ void broker_chunk_ranges_free(struct broker_offsets *self) {
 }
 
 static struct range *range_add(struct broker_offsets *self, struct range range) {
-    struct broker_chunk_ranges *ranges = ranges_get(self);
+    struct broker_chunk_ranges *ranges = ranges_ensure(self);
     if (ranges->count == RANGES_MAX) ranges_prune(self);
-    if (ranges->count == RANGES_MAX) nearest_join(ranges);
+    if (ranges->count == RANGES_MAX) nearest_ranges_merge(ranges);
     ranges->items[ranges->count] = range;
     return &ranges->items[ranges->count++];
 }
 
 // Returns the earliest open chunk range with this key that begins at or before the entry, or NULL.
-static struct range *open_find(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+static struct range *open_range_find(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
     struct range *found = NULL;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < range_count_of(self); i++) {
         struct range *range = &self->ranges->items[i];
-        if (range->key != key || range->until_ms <= now_of(self) || range->before >= ordinal)
+        if (range->key != key || range->until_ms <= now_ms_of(self) || range->before >= ordinal)
             continue;
         if (!found || range->before < found->before) found = range;
     }
@@ -160,13 +160,13 @@ struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publis
 // `without_break`: the message has not been given up at an earlier time either.
 static bool is_awaited(const struct broker_offsets *self, uint32_t key, uint64_t ordinal,
                        bool without_break) {
-    const int64_t now_ms = now_of(self);
+    const int64_t now_ms = now_ms_of(self);
     if (!self->is_known || managed_ledger_is_shadow(self->part.topic->log) ||
         (ordinal <= self->unnoted.last && now_ms < self->unnoted.until_ms) ||
         (broker_offsets_lack_start(self) && ordinal <= last_uncounted(self) &&
          now_ms < self->began_ms + OPEN_MS))
         return true;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
         if (without_break && range->is_wide && range->first != ordinal) continue;
         if (range->until_ms > now_ms && range->before < ordinal &&
@@ -176,15 +176,16 @@ static bool is_awaited(const struct broker_offsets *self, uint32_t key, uint64_t
     return false;
 }
 
-bool broker_chunk_ranges_await(const struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+bool broker_chunk_ranges_is_awaited(const struct broker_offsets *self, uint32_t key,
+                                    uint64_t ordinal) {
     return is_awaited(self, key, ordinal, false);
 }
 
 bool broker_chunk_ranges_lack_copy(const struct broker_offsets *self) {
     if (!self->copy_end) return false;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
-        if (range->has_copies && range->until_ms > now_of(self)) return true;
+        if (range->has_copies && range->until_ms > now_ms_of(self)) return true;
     }
     return self->segments.end.offset < self->copy_end;
 }
@@ -196,25 +197,25 @@ uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ord
     uint64_t end = span ? span->before + span->entries : ordinal;
     if (ordinal <= self->unnoted.last || ordinal <= last_uncounted(self))
         end += BROKER_CHUNK_DISTANCE_MAX;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
         if (range->before < ordinal && range->last > end) end = range->last;
     }
-    return end < last_of(self) ? end : last_of(self);
+    return end < last_ordinal_of(self) ? end : last_ordinal_of(self);
 }
 
 // Guesses where a message begins that has no open chunk range of its own. If its chunk was resent
 // or comes late, a closed range may be left.
 static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
     const struct range *found = NULL;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
         if (range->key != key || range->before >= ordinal) continue;
         if (!found || range->before > found->before) found = range;
     }
     const uint64_t reach = reach_of(self, ordinal - 1);
     if (found) return found->before;
-    found = open_find(self, 0, ordinal);
+    found = open_range_find(self, 0, ordinal);
     const bool is_noted = reach >= self->unnoted.last && reach >= last_uncounted(self);
     const uint64_t farthest = farthest_before(ordinal - 1);
     return found && (is_noted || found->before < farthest) ? found->before : farthest;
@@ -244,7 +245,7 @@ static bool is_given_up(const struct broker_topic *topic, uint64_t ordinal) {
 static enum broker_publish_decision range_recover(struct broker_offsets *self,
                                                   struct broker_publish *publish, uint32_t key,
                                                   struct range **range) {
-    struct broker_chunk_ranges *ranges = ranges_get(self);
+    struct broker_chunk_ranges *ranges = ranges_ensure(self);
     struct chunk_check_first first;
     if (!ranges->check) ranges->check = chunk_check_new(publish->topic);
     if (!chunk_check_find_first(ranges->check, publish, &first)) return BROKER_PUBLISH_WAIT;
@@ -255,20 +256,20 @@ static enum broker_publish_decision range_recover(struct broker_offsets *self,
         return BROKER_PUBLISH_CONTINUE;
     if (!first.has_end && is_given_up(publish->topic, first.ordinal))
         return BROKER_PUBLISH_CONTINUE;
-    if (publish->topic->trimming && !broker_chunk_ranges_await(self, key, first.ordinal))
+    if (publish->topic->trimming && !broker_chunk_ranges_is_awaited(self, key, first.ordinal))
         return chunk_check_postpone(ranges->check);
     for (struct broker_subscription *at = publish->topic->subscriptions; at; at = at->hh.next)
         broker_chunking_prolong(at, first.ordinal);
     *range = range_add(self, (struct range){.before = first.ordinal - 1,
-                                            .last = last_of(self),
+                                            .last = last_ordinal_of(self),
                                             .first = first.ordinal,
                                             .key = key});
     return BROKER_PUBLISH_CONTINUE;
 }
 
-enum broker_publish_decision broker_chunk_ranges_publish(struct broker_offsets *self,
-                                                         struct broker_publish *publish,
-                                                         struct broker_tied_chunk pending) {
+enum broker_publish_decision broker_chunk_ranges_check_publish(struct broker_offsets *self,
+                                                               struct broker_publish *publish,
+                                                               struct broker_tied_chunk pending) {
     const struct broker_tied_chunk chunk = broker_tied_chunk_of_publish(publish);
     struct broker_chunk read;
     struct managed_stats log;
@@ -281,7 +282,7 @@ enum broker_publish_decision broker_chunk_ranges_publish(struct broker_offsets *
     if (chunk.is_first && self->ranges && self->ranges->check)
         chunk_check_begin_anew(self->ranges->check, publish);
     if (chunk.is_first || pending.is_first) return BROKER_PUBLISH_CONTINUE;
-    struct range *range = open_find(self, chunk.key, last_of(self) + 1);
+    struct range *range = open_range_find(self, chunk.key, last_ordinal_of(self) + 1);
     if (!range && pending.key) return BROKER_PUBLISH_CONTINUE;
     if (!range && range_recover(self, publish, chunk.key, &range) == BROKER_PUBLISH_WAIT)
         return BROKER_PUBLISH_WAIT;
@@ -290,17 +291,17 @@ enum broker_publish_decision broker_chunk_ranges_publish(struct broker_offsets *
                       "The earlier chunks of this message are no longer kept; publish it again");
     managed_ledger_stats(publish->topic->log, &log);
     if (range->first &&
-        last_of(self) + log.pending_adds + 1 - range->first >= BROKER_CHUNK_DISTANCE_MAX)
+        last_ordinal_of(self) + log.pending_adds + 1 - range->first >= BROKER_CHUNK_DISTANCE_MAX)
         return refuse(publish,
                       "The chunks of a message must lie within 100000 entries; publish it again");
-    range->until_ms = now_of(self) + timeout_of(range->has_copies);
+    range->until_ms = now_ms_of(self) + timeout_of(range->has_copies);
     return BROKER_PUBLISH_CONTINUE;
 }
 
-void broker_chunk_ranges_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
-                              uint64_t ordinal) {
+void broker_chunk_ranges_record(struct broker_offsets *self, struct broker_tied_chunk chunk,
+                                uint64_t ordinal) {
     if (!chunk.key) return;
-    struct range *range = open_find(self, chunk.key, ordinal);
+    struct range *range = open_range_find(self, chunk.key, ordinal);
     if (!range) {
         const uint64_t before =
             chunk.is_first ? ordinal - 1 : beginning_guess(self, chunk.key, ordinal);
@@ -309,46 +310,46 @@ void broker_chunk_ranges_note(struct broker_offsets *self, struct broker_tied_ch
     if (chunk.is_first && range->first < ordinal) range->first = ordinal;
     if (range->last < ordinal) range->last = ordinal;
     range->has_copies |= chunk.is_copy;
-    range->until_ms = chunk.is_last ? 0 : now_of(self) + timeout_of(range->has_copies);
+    range->until_ms = chunk.is_last ? 0 : now_ms_of(self) + timeout_of(range->has_copies);
 }
 
 void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bool has_copies) {
     (void)range_add(self, (struct range){.before = before,
-                                         .last = last_of(self),
-                                         .until_ms = now_of(self) + timeout_of(has_copies),
+                                         .last = last_ordinal_of(self),
+                                         .until_ms = now_ms_of(self) + timeout_of(has_copies),
                                          .has_copies = has_copies});
 }
 
 // TRIMMING
 
-static uint64_t unnoted_limit(const struct broker_offsets *self, uint64_t passed) {
+static uint64_t unrecorded_trim_limit(const struct broker_offsets *self, uint64_t passed) {
     const struct broker_unnoted *unnoted = &self->unnoted;
     const uint64_t reach = reach_of(self, passed), uncounted = last_uncounted(self);
-    if (reach < uncounted && (passed < uncounted || now_of(self) < self->began_ms + OPEN_MS))
+    if (reach < uncounted && (passed < uncounted || now_ms_of(self) < self->began_ms + OPEN_MS))
         return 0;
     if (reach >= unnoted->last) return passed;
-    if (now_of(self) < unnoted->until_ms || passed < unnoted->from) return 0;
+    if (now_ms_of(self) < unnoted->until_ms || passed < unnoted->from) return 0;
     const uint64_t safe = farthest_before(unnoted->upto);
     return passed < unnoted->last && safe < passed ? safe : passed;
 }
 
-static uint64_t noted_limit(const struct broker_offsets *self, uint64_t passed) {
+static uint64_t recorded_trim_limit(const struct broker_offsets *self, uint64_t passed) {
     uint64_t limit = passed;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < range_count_of(self); i++) {
         const struct range *range = &self->ranges->items[i];
         const bool is_cut = !range->has_copies && range->before < farthest_before(passed);
         const uint64_t before = is_cut ? farthest_before(passed) : range->before;
-        if (before < limit && (range->last > passed || range->until_ms > now_of(self)))
+        if (before < limit && (range->last > passed || range->until_ms > now_ms_of(self)))
             limit = before;
     }
     return limit;
 }
 
 uint64_t broker_chunk_ranges_limit(const struct broker_offsets *self, uint64_t passed) {
-    uint64_t limit = unnoted_limit(self, passed);
+    uint64_t limit = unrecorded_trim_limit(self, passed);
     if (limit < broker_lookback_limit(self, passed)) limit = broker_lookback_limit(self, passed);
     if (limit < farthest_before(passed)) limit = farthest_before(passed);
-    const uint64_t noted = noted_limit(self, passed);
+    const uint64_t noted = recorded_trim_limit(self, passed);
     return noted < limit ? noted : limit;
 }
 
@@ -366,7 +367,7 @@ static bool origins_are_connected(struct broker_offsets *self) {
 
 static void copies_give_up(struct broker_offsets *self) {
     struct broker_chunk_ranges *ranges = self->ranges;
-    const int64_t now_ms = now_of(self);
+    const int64_t now_ms = now_ms_of(self);
     if (!origins_are_connected(self))
         ranges->connected_ms = 0;
     else if (!ranges->connected_ms)
@@ -385,7 +386,7 @@ uint64_t broker_chunk_ranges_trim(struct broker_offsets *self, uint64_t consumed
     const uint64_t limit = broker_chunk_ranges_limit(self, consumed);
     const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t passed = start > unretained ? start : unretained;
-    const uint64_t tied = noted_limit(self, passed);
+    const uint64_t tied = recorded_trim_limit(self, passed);
     return tied < passed && tied < limit ? tied : limit;
 }
 
@@ -403,7 +404,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     if (self->part.topic->state != BROKER_TOPIC_READY) return managed_scan_fail(scan, RT_ECLOSED);
     self->unnoted.upto = entry->ordinal;
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
-        broker_chunk_ranges_note(self, broker_tied_chunk_of(&facts), entry->ordinal);
+        broker_chunk_ranges_record(self, broker_tied_chunk_of(&facts), entry->ordinal);
 }
 
 static void on_scanned(struct managed_scan *scan, rt_err err) {
@@ -440,7 +441,7 @@ void broker_chunk_ranges_search(struct broker_offsets *self, uint64_t passed) {
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     if (unnoted->is_reading || passed >= unnoted->last || passed <= first ||
         (passed >= unnoted->from && passed <= farthest_before(unnoted->upto)) ||
-        now_of(self) < unnoted->until_ms ||
+        now_ms_of(self) < unnoted->until_ms ||
         ledger_of(self, first + 1) == ledger_of(self, passed + 1))
         return;
     if (passed < unnoted->from || passed > unnoted->upto) unnoted->from = unnoted->upto = passed;
@@ -477,11 +478,12 @@ void broker_chunk_ranges_write(struct broker_offsets *self, struct rt_buf *text)
         rt_buf_append(text, RT_BYTES_LITERAL("-;"));
     }
     ranges_prune(self);
-    for (size_t i = 0; i < count_of(self); i++) range_write(self, self->ranges->items[i], text);
+    for (size_t i = 0; i < range_count_of(self); i++)
+        range_write(self, self->ranges->items[i], text);
 }
 
-static bool ordinal_take(const struct broker_offsets *self, struct rt_bytes *text,
-                         uint64_t *ordinal) {
+static bool ordinal_parse(const struct broker_offsets *self, struct rt_bytes *text,
+                          uint64_t *ordinal) {
     struct proto_ml_position position;
     if (!proto_decimal_read(proto_text_take(text, ':'), &position.ledger) ||
         !proto_decimal_read(proto_text_take(text, ','), &position.entry))
@@ -490,31 +492,32 @@ static bool ordinal_take(const struct broker_offsets *self, struct rt_bytes *tex
     return true;
 }
 
-static void unnoted_read(struct broker_offsets *self, struct rt_bytes item, int64_t latest_ms) {
+static void unrecorded_parse(struct broker_offsets *self, struct rt_bytes item, int64_t latest_ms) {
     struct broker_unnoted *unnoted = &self->unnoted;
     if (rt_bytes_equal(item, RT_BYTES_LITERAL("-"))) return;
-    if (!ordinal_take(self, &item, &unnoted->last) || !proto_decimal_read(item, &unnoted->until_ms))
+    if (!ordinal_parse(self, &item, &unnoted->last) ||
+        !proto_decimal_read(item, &unnoted->until_ms))
         *unnoted = (struct broker_unnoted){
-            .last = last_of(self), .until_ms = latest_ms, .is_unsaved = true};
+            .last = last_ordinal_of(self), .until_ms = latest_ms, .is_unsaved = true};
     if (unnoted->until_ms < 0 || unnoted->until_ms > latest_ms) unnoted->until_ms = latest_ms;
 }
 
 // The former owner may have continued an open chunk range. A damaged one stands for the whole log.
 void broker_chunk_ranges_read(struct broker_offsets *self, struct rt_bytes text) {
-    const int64_t latest_ms = now_of(self) + OPEN_MS;
+    const int64_t latest_ms = now_ms_of(self) + OPEN_MS;
     (void)proto_text_take(&text, ';');
-    unnoted_read(self, proto_text_take(&text, ';'), latest_ms);
+    unrecorded_parse(self, proto_text_take(&text, ';'), latest_ms);
     while (text.size) {
         struct rt_bytes item = proto_text_take(&text, ';');
         struct range range = {0};
-        if (!ordinal_take(self, &item, &range.before) || !ordinal_take(self, &item, &range.last) ||
-            !proto_decimal_read(item, &range.until_ms))
+        if (!ordinal_parse(self, &item, &range.before) ||
+            !ordinal_parse(self, &item, &range.last) || !proto_decimal_read(item, &range.until_ms))
             range = (struct range){.until_ms = latest_ms};
         range.has_copies = range.until_ms < 0;
         if (range.has_copies) range.until_ms = -(range.until_ms + 1);
-        if (range.until_ms > now_of(self) + timeout_of(range.has_copies))
-            range.until_ms = now_of(self) + timeout_of(range.has_copies);
-        if (range.until_ms) range.last = last_of(self);
+        if (range.until_ms > now_ms_of(self) + timeout_of(range.has_copies))
+            range.until_ms = now_ms_of(self) + timeout_of(range.has_copies);
+        if (range.until_ms) range.last = last_ordinal_of(self);
         range.first = range.before + 1;
         range.is_wide = true;
         (void)range_add(self, range);

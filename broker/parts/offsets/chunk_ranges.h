@@ -37,12 +37,12 @@ struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publis
 // Refuses a chunk whose receipt would confirm a message that readers by offset may never get. It
 // may wait for a search of the log. `pending`: the earlier chunks of its message that are being
 // stored; its key is 0 if there are none.
-enum broker_publish_decision broker_chunk_ranges_publish(struct broker_offsets *self,
-                                                         struct broker_publish *publish,
-                                                         struct broker_tied_chunk pending);
+enum broker_publish_decision broker_chunk_ranges_check_publish(struct broker_offsets *self,
+                                                               struct broker_publish *publish,
+                                                               struct broker_tied_chunk pending);
 // Notes a stored entry, before the segments include it.
-void broker_chunk_ranges_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
-                              uint64_t ordinal);
+void broker_chunk_ranges_record(struct broker_offsets *self, struct broker_tied_chunk chunk,
+                                uint64_t ordinal);
 // Notes that the entries after `before` may have chunks that their owner has not recorded.
 void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bool has_copies);
 // If unnoted entries keep a ledger that ends at or before `passed`, reads them and trims the topic.
@@ -55,7 +55,8 @@ uint64_t broker_chunk_ranges_limit(const struct broker_offsets *self, uint64_t p
 uint64_t broker_chunk_ranges_trim(struct broker_offsets *self, uint64_t consumed,
                                   uint64_t unretained);
 // Whether the message of the chunk at this ordinal may get more chunks.
-bool broker_chunk_ranges_await(const struct broker_offsets *self, uint32_t key, uint64_t ordinal);
+bool broker_chunk_ranges_is_awaited(const struct broker_offsets *self, uint32_t key,
+                                    uint64_t ordinal);
 // Whether a copy that this owner has stamped may lack the rest of its message.
 bool broker_chunk_ranges_lack_copy(const struct broker_offsets *self);
 // Returns the ordinal up to which the log can have chunks of the message at this ordinal.

@@ -59,7 +59,7 @@ static void scan_free(struct scan *self) {
     broker_topic_drop(topic);
 }
 
-static void scan_rest(struct scan *self, enum scan_state state) {
+static void scan_pause(struct scan *self, enum scan_state state) {
     const uint64_t ms = state == SCAN_BACKS_OFF ? RT_RETRY_NORMAL.first_ms : KEPT_MS;
     self->state = state;
     rt_timer_after(&self->timer, ms * RT_NS_PER_MS);
@@ -71,7 +71,7 @@ static void on_timer(struct rt_timer *timer) {
     if (topic->state != BROKER_TOPIC_READY) return scan_free(self);
     broker_topic_hold(topic);
     if (self->state == SCAN_BACKS_OFF)
-        scan_rest(self, SCAN_IDLE);
+        scan_pause(self, SCAN_IDLE);
     else
         scan_free(self);
     broker_topic_wake(topic);
@@ -103,7 +103,7 @@ static bool is_behind(struct broker_log_cut entry, struct broker_log_cut cut) {
                              : !entry.ordinal || entry.ordinal > cut.ordinal;
 }
 
-static void entry_note(struct scan *self, const struct managed_entry *entry) {
+static void entry_record(struct scan *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     struct broker_chunk chunk;
@@ -143,10 +143,10 @@ static uint64_t last_passed(const struct scan *self) {
     return passed > self->gone ? passed : self->gone;
 }
 
-static void entries_note(struct scan *self, const struct managed_read *read) {
+static void entries_record(struct scan *self, const struct managed_read *read) {
     for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++) {
         self->passed = read->entries[i].position;
-        entry_note(self, &read->entries[i]);
+        entry_record(self, &read->entries[i]);
         if (!self->seeks_ends) self->noted = self->passed;
     }
 }
@@ -157,19 +157,19 @@ static void read_end(struct scan *self, rt_err err) {
         rt_log_warn("broker", "reading chunks below the log start failed topic=%s err=%s",
                     self->topic->full, rt_err_name(err));
     self->err = err;
-    scan_rest(self, err ? SCAN_BACKS_OFF : SCAN_IDLE);
+    scan_pause(self, err ? SCAN_BACKS_OFF : SCAN_IDLE);
     broker_topic_wake(self->topic);
 }
 
 static void on_compacted(struct managed_read *read, rt_err err) {
     struct scan *self = rt_container_of(read, struct scan, compacted);
-    if (!err) entries_note(self, read);
+    if (!err) entries_record(self, read);
     managed_read_fini(read);
     read_end(self, err);
 }
 
 static void on_entries(struct managed_scan *scan, const struct managed_read *read) {
-    entries_note(rt_container_of(scan, struct scan, log), read);
+    entries_record(rt_container_of(scan, struct scan, log), read);
 }
 
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
@@ -216,8 +216,8 @@ static struct scan *scan_next(const struct broker_topic *topic, const struct sca
 }
 
 // Returns NULL if the topic cannot have another scan.
-static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut cut,
-                             struct proto_ml_position position, bool uses_compacted) {
+static struct scan *scan_ensure(struct broker_topic *topic, struct broker_log_cut cut,
+                                struct proto_ml_position position, bool uses_compacted) {
     struct scan *spare = NULL;
     unsigned count = 0;
     for (struct scan *at = NULL; (at = scan_next(topic, at)); count++) {
@@ -244,10 +244,10 @@ static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut c
 }
 
 // Returns BROKER_DISPATCH_WAIT if the scan has to read on.
-static enum broker_dispatch_decision scan_judge(const struct scan *self, struct broker_log_cut cut,
-                                                const struct broker_entry_facts *facts,
-                                                const struct broker_chunk *chunk,
-                                                struct proto_ml_position position) {
+static enum broker_dispatch_decision scan_decide(const struct scan *self, struct broker_log_cut cut,
+                                                 const struct broker_entry_facts *facts,
+                                                 const struct broker_chunk *chunk,
+                                                 struct proto_ml_position position) {
     const struct broker_offsets *offsets = broker_offsets_of(self->topic);
     const struct broker_ledger_list *spans = broker_offsets_spans(offsets);
     const struct incomplete *known = incomplete_find(self, &chunk->key);
@@ -262,7 +262,7 @@ static enum broker_dispatch_decision scan_judge(const struct scan *self, struct 
     const uint64_t ordinal = upto > first ? upto : first;
     if (compacted_next(self) || last_passed(self) < broker_chunk_ranges_end(offsets, ordinal))
         return BROKER_DISPATCH_WAIT;
-    return broker_chunk_ranges_await(offsets, broker_tied_chunk_of(facts).key, ordinal)
+    return broker_chunk_ranges_is_awaited(offsets, broker_tied_chunk_of(facts).key, ordinal)
                ? BROKER_DISPATCH_SEND
                : BROKER_DISPATCH_SKIP;
 }
@@ -283,12 +283,13 @@ enum broker_dispatch_decision broker_cut_chunks_decision(
     if (!broker_chunk_read(facts, &chunk) || chunk.index + 1 == chunk.key.count)
         return BROKER_DISPATCH_SKIP;
     if (topic->state != BROKER_TOPIC_READY) return BROKER_DISPATCH_WAIT;
-    struct scan *self = scan_get(topic, cut, entry->position, reads_compacted(subscription, entry));
+    struct scan *self =
+        scan_ensure(topic, cut, entry->position, reads_compacted(subscription, entry));
     if (!self) return BROKER_DISPATCH_WAIT;
     const enum broker_dispatch_decision decision =
-        scan_judge(self, cut, facts, &chunk, entry->position);
+        scan_decide(self, cut, facts, &chunk, entry->position);
     self->has_answered = decision != BROKER_DISPATCH_WAIT;
-    if (self->state == SCAN_IDLE && self->has_answered) scan_rest(self, SCAN_IDLE);
+    if (self->state == SCAN_IDLE && self->has_answered) scan_pause(self, SCAN_IDLE);
     if (self->state == SCAN_IDLE && !self->has_answered) scan_read(self);
     return decision;
 }

@@ -26,7 +26,7 @@ static bool jump_add(struct broker_offsets *self, struct broker_offset_jump jump
     return true;
 }
 
-bool broker_jumps_note(struct broker_offsets *self, int64_t offset) {
+bool broker_jumps_record(struct broker_offsets *self, int64_t offset) {
     return jump_add(self, (struct broker_offset_jump){self->segments.end.offset, offset});
 }
 

@@ -11,7 +11,7 @@
 
 // Notes that the entry after the last segment begins at this offset. Returns true if that is a new
 // jump.
-bool broker_jumps_note(struct broker_offsets *self, int64_t offset);
+bool broker_jumps_record(struct broker_offsets *self, int64_t offset);
 void broker_jumps_write(const struct broker_offsets *self, struct rt_buf *text);
 // Stops at the first invalid jump.
 void broker_jumps_read(struct broker_offsets *self, struct rt_bytes text);

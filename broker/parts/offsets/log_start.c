@@ -110,9 +110,9 @@ static struct broker_log_cut cut_of(const struct broker_subscription *subscripti
         .ordinal = self->is_known ? broker_segments_last_below(&self->segments, start) : 0};
 }
 
-enum broker_dispatch_decision broker_log_start_sees(struct broker_subscription *subscription,
-                                                    const struct managed_entry *entry,
-                                                    const struct broker_entry_facts *facts) {
+enum broker_dispatch_decision broker_log_start_filter_entry(
+    struct broker_subscription *subscription, const struct managed_entry *entry,
+    const struct broker_entry_facts *facts) {
     const int64_t start = start_for(subscription->topic, subscription);
     // The later chunks may never come, so they do not count.
     const uint32_t count =

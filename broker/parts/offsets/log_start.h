@@ -8,8 +8,8 @@
 
 // The feature's callbacks.
 void broker_log_start_opened(struct broker_subscription *subscription);
-enum broker_dispatch_decision broker_log_start_sees(struct broker_subscription *subscription,
-                                                    const struct managed_entry *entry,
-                                                    const struct broker_entry_facts *facts);
+enum broker_dispatch_decision broker_log_start_filter_entry(
+    struct broker_subscription *subscription, const struct managed_entry *entry,
+    const struct broker_entry_facts *facts);
 
 #endif

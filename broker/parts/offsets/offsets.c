@@ -52,7 +52,7 @@ static bool is_shadow(const struct broker_offsets *self) {
     return managed_ledger_is_shadow(self->part.topic->log);
 }
 
-static void step_soon(struct broker_offsets *self) {
+static void advance_soon(struct broker_offsets *self) {
     if (self->part.topic->state != BROKER_TOPIC_CLOSING && !rt_timer_is_armed(&self->timer))
         rt_timer_after(&self->timer, 0);
 }
@@ -121,7 +121,7 @@ static void on_timeout(struct rt_timer *timer) {
     struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, timeout);
     rt_log_warn("broker", "offloaded messages are slow to read, and are counted backwards topic=%s",
                 self->part.topic->full);
-    broker_offsets_survey_abandon(self);
+    broker_offsets_count_abandon(self);
     origin_put_at_end(self);
     rt_timer_after(&self->timer, 0);
 }
@@ -143,7 +143,7 @@ static void load_release(struct broker_offsets *self) {
 }
 
 // Pulsar's clients go on meanwhile, and their entries are counted later.
-static void step_failed(struct broker_offsets *self, const char *what, rt_err err) {
+static void failure_retry(struct broker_offsets *self, const char *what, rt_err err) {
     const struct broker_topic *topic = self->part.topic;
     if (topic->state == BROKER_TOPIC_CLOSING) return;
     if (err != self->last_err)
@@ -155,11 +155,11 @@ static void step_failed(struct broker_offsets *self, const char *what, rt_err er
     load_release(self);
 }
 
-static void on_surveyed(struct broker_offsets *self, rt_err err) {
+static void on_counted(struct broker_offsets *self, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     if (err == RT_EAGAIN && topic->state == BROKER_TOPIC_LOADING) return load_release(self);
-    if (err) return step_failed(self, "counted", err);
-    step_soon(self);
+    if (err) return failure_retry(self, "counted", err);
+    advance_soon(self);
     if (topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->timeout)) return;
     if (rt_loop_now(topic->loop) - self->saved_ns >= PROGRESS_SAVE_MS * RT_NS_PER_MS)
         self->wants_save = true;
@@ -172,12 +172,12 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     struct broker_offsets *self = save->offsets;
     self->save = NULL;
     rt_free(save);
-    if (err) return step_failed(self, "stored", err);
+    if (err) return failure_retry(self, "stored", err);
     self->is_unrecorded = false;
     self->wants_save = self->unnoted.is_unsaved;  // a search has ended during the save
     if (self->trims_after_save) broker_topic_trim(self->part.topic);
     self->trims_after_save = false;
-    step_soon(self);
+    advance_soon(self);
 }
 
 static void save_start(struct broker_offsets *self) {
@@ -196,7 +196,7 @@ static void stamping_begin(struct broker_offsets *self) {
     self->holds_publishes = false;
     self->floor = broker_leap_floor(topic);
     self->next = self->segments.end.offset;
-    step_soon(self);
+    advance_soon(self);
     if (topic->state != BROKER_TOPIC_READY) return load_release(self);
     broker_topic_admit(topic);
     broker_topic_resume(topic);
@@ -220,12 +220,12 @@ static void newer_count(struct broker_offsets *self) {
     const struct broker_topic *topic = self->part.topic;
     uint64_t next = self->segments.end.ordinal + 1;
     if (!is_offloaded(self, broker_position_of(broker_offsets_spans(self), next).ledger))
-        return broker_offsets_survey_newer(self, on_surveyed);
+        return broker_offsets_count_newer(self, on_counted);
     if (topic->state == BROKER_TOPIC_LOADING) return load_release(self);
     if (!self->saved_ns && !broker_offsets_are_recorded(topic) &&
         !rt_timer_is_armed(&self->timeout))
         rt_timer_after(&self->timeout, SMALL_OFFLOADED_MAX_MS * RT_NS_PER_MS);
-    broker_offsets_survey_newer(self, on_surveyed);
+    broker_offsets_count_newer(self, on_counted);
     publishes_release(self);
 }
 
@@ -252,16 +252,16 @@ static void source_follow(struct broker_offsets *self) {
     if (!self->is_known && self->segments.end.ordinal >= self->survey_goal)
         stamping_begin(self);
     else if (self->is_known && broker_offsets_lack_start(self))
-        broker_offsets_survey_older(self, on_surveyed);
+        broker_offsets_count_older(self, on_counted);
     else if (self->segments.end.ordinal < broker_ledger_list_last(broker_offsets_spans(self)))
-        broker_offsets_survey_newer(self, on_surveyed);
+        broker_offsets_count_newer(self, on_counted);
 }
 
 static void on_page_done(void *context, rt_err err) {
     struct broker_offsets *self = context;
     self->is_at_page = false;
-    if (err) return step_failed(self, "read from or stored in a page", err);
-    step_soon(self);
+    if (err) return failure_retry(self, "read from or stored in a page", err);
+    advance_soon(self);
 }
 
 // After an error the next trim retries. The summary has the page's bounds, so only readers of its
@@ -273,7 +273,7 @@ static void on_refined(void *context, rt_err err) {
 }
 
 // Returns whether it has begun to read or write a page of ledgers.
-static bool page_step(struct broker_offsets *self) {
+static bool page_work_start(struct broker_offsets *self) {
     const bool may_refine = rt_loop_now(self->part.topic->loop) >= self->refine_ns;
     const struct broker_segment *summary = may_refine ? broker_offsets_summary_due(self) : NULL;
     if (summary) broker_offsets_refine(self, summary, on_refined, self);
@@ -282,27 +282,27 @@ static bool page_step(struct broker_offsets *self) {
     return self->is_at_page;
 }
 
-static void step_run(struct broker_offsets *self) {
+static void offsets_advance(struct broker_offsets *self) {
     const struct broker_topic *topic = self->part.topic;
     if (self->survey || self->save || self->is_at_page) return;
     if (!self->has_origin && is_shadow(self)) broker_offsets_record_read(self);
     if (!self->has_origin) return load_release(self);
     if (topic->state == BROKER_TOPIC_LOADING && !self->holds_load) return;
-    if (page_step(self)) return;
+    if (page_work_start(self)) return;
     if (is_shadow(self)) return source_follow(self);
     // The first count must not include a ledger that is just being dropped (thinning.h).
     if (topic->trimming && !broker_offsets_are_recorded(topic))
         return rt_timer_after(&self->timer, DRAIN_POLL_MS * RT_NS_PER_MS);
     if (!self->is_known) return catch_up(self);
     if (self->wants_save) return save_start(self);
-    if (broker_offsets_lack_start(self)) broker_offsets_survey_older(self, on_surveyed);
+    if (broker_offsets_lack_start(self)) broker_offsets_count_older(self, on_counted);
 }
 
 static void on_timer(struct rt_timer *timer) {
     struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, timer);
     struct broker_topic *topic = self->part.topic;
     broker_topic_hold(topic);
-    step_run(self);
+    offsets_advance(self);
     broker_topic_drop(topic);
 }
 
@@ -324,7 +324,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
         origin_choose(self);
     if (!is_shadow(self) && !broker_topic_is_internal(&topic->name))
         broker_topic_mark_partitions(topic);
-    step_soon(self);
+    advance_soon(self);
     return self;
 }
 
@@ -342,7 +342,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
 static void on_settings_change(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     if (self)
-        step_soon(self);
+        advance_soon(self);
     else if (broker_topic_is_read_by_offset(topic))
         (void)offsets_add(topic);
 }
@@ -353,16 +353,16 @@ bool broker_offsets_require(struct broker_topic *topic) {
     return (self ? self : offsets_add(topic))->is_known;
 }
 
-void broker_offsets_note_offload(struct broker_topic *topic) {
+void broker_offsets_on_offload(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     if (!self || !self->is_known || !is_offloaded(self, self->saved_ledger)) return;
     self->wants_save = true;
-    step_soon(self);
+    advance_soon(self);
 }
 
 static void on_dispatch_wake(struct broker_part *part) {
     struct broker_offsets *self = offsets_of(part);
-    if (is_shadow(self)) step_soon(self);
+    if (is_shadow(self)) advance_soon(self);
     rt_list_each (node, &self->queries)
         rt_flush_later(part->topic->loop,
                        &rt_container_of(node, struct broker_offsets_waiter, link)->step);
@@ -410,10 +410,11 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
         return BROKER_PUBLISH_REJECT;
     }
     if (!publish->facts->is_chunk || is_shadow(offsets_of(part))) return BROKER_PUBLISH_CONTINUE;
-    return broker_chunk_ranges_publish(offsets_of(part), publish, earlier_pending(part, publish));
+    return broker_chunk_ranges_check_publish(offsets_of(part), publish,
+                                             earlier_pending(part, publish));
 }
 
-static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count) {
+static struct broker_offset_stamp stamp_assign(struct broker_offsets *self, uint32_t count) {
     if (count && self->next < self->floor) self->next = self->floor;
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
                                         self->has_stamped_chunk,
@@ -440,20 +441,21 @@ static void before_append(struct broker_part *part, struct broker_publish *publi
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
-    struct broker_offset_stamp stamp = stamp_take(self, publish->facts->messages);
+    struct broker_offset_stamp stamp = stamp_assign(self, publish->facts->messages);
     publish->offset = stamp.offset;
     broker_offset_stamp_write(&stamp, &append->metadata);
 }
 
-static void entry_stored(struct broker_offsets *self, int64_t offset, struct broker_segment entry) {
-    const bool has_jumped = broker_jumps_note(self, offset);
+static void on_entry_stored(struct broker_offsets *self, int64_t offset,
+                            struct broker_segment entry) {
+    const bool has_jumped = broker_jumps_record(self, offset);
     if (entry.ledger != self->stored_ledger || entry.timestamp_bound > self->stored_timestamp)
         self->stored_timestamp = entry.timestamp_bound;
     self->stored_ledger = entry.ledger;
     broker_segments_extend(&self->segments, entry, false);
     if (entry.ledger == self->saved_ledger && !has_jumped) return;
     self->wants_save = true;
-    if (!self->save && !self->survey) step_soon(self);
+    if (!self->save && !self->survey) advance_soon(self);
 }
 
 // An append that has failed may still be found by the next owner, so its offsets stay unused.
@@ -465,19 +467,19 @@ static void on_append_done(struct broker_part *part, struct broker_publish *publ
     self->windows[note->window].count--;
     if (!publish->is_appended) self->next = publish->offset;
     if (err) return;
-    if (note->chunk.key) broker_chunk_ranges_note(self, note->chunk, publish->add.ordinal);
+    if (note->chunk.key) broker_chunk_ranges_record(self, note->chunk, publish->add.ordinal);
     int64_t end = publish->offset + publish->stored.messages;
-    entry_stored(self, publish->offset,
-                 (struct broker_segment){.ledger = publish->add.position.ledger,
-                                         .end = {publish->add.ordinal, end},
-                                         .timestamp_bound = note->timestamp});
+    on_entry_stored(self, publish->offset,
+                    (struct broker_segment){.ledger = publish->add.position.ledger,
+                                            .end = {publish->add.ordinal, end},
+                                            .timestamp_bound = note->timestamp});
 }
 
 int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *entry) {
     struct broker_offsets *self = broker_offsets_of(topic);
     struct rt_buf stamped = {0};
     if (!self || !self->is_known) return -1;
-    struct broker_offset_stamp stamp = stamp_take(self, 1);
+    struct broker_offset_stamp stamp = stamp_assign(self, 1);
     broker_offset_stamp_insert(&stamp, rt_buf_bytes(entry), &stamped);
     rt_buf_fini(entry);
     *entry = stamped;
@@ -488,7 +490,7 @@ void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint6
     struct broker_offsets *self = broker_offsets_of(topic);
     if (!self || end < 0) return;
     int64_t ledger = broker_position_of(broker_offsets_spans(self), ordinal).ledger;
-    entry_stored(
+    on_entry_stored(
         self, end - 1,
         (struct broker_segment){.ledger = ledger, .end = {ordinal, end}, .timestamp_bound = -1});
 }
@@ -552,7 +554,7 @@ static uint64_t last_unretained(const struct broker_offsets *self, uint64_t most
 }
 
 // Unnoted entries are read only if a ledger would be deleted without them.
-static void unnoted_look_after(struct broker_offsets *self, uint64_t consumed) {
+static void unrecorded_chunks_search(struct broker_offsets *self, uint64_t consumed) {
     const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     const bool cursor_decides = consumed < self->unnoted.last &&
@@ -560,14 +562,14 @@ static void unnoted_look_after(struct broker_offsets *self, uint64_t consumed) {
     broker_chunk_ranges_search(self, cursor_decides ? consumed : start);
     if (!self->unnoted.is_unsaved) return;
     self->wants_save = true;  // or each load would begin the wait for more chunks anew
-    step_soon(self);
+    advance_soon(self);
 }
 
 static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_offsets *self = offsets_of(part);
     broker_offsets_forget_trimmed(self);
-    if (broker_offsets_summary_due(self)) step_soon(self);
-    if (self->is_known && !is_shadow(self)) unnoted_look_after(self, *consumed);
+    if (broker_offsets_summary_due(self)) advance_soon(self);
+    if (self->is_known && !is_shadow(self)) unrecorded_chunks_search(self, *consumed);
     const uint64_t unretained = self->ranges ? last_unretained(self, *consumed) : *consumed;
     *consumed = broker_chunk_ranges_trim(self, *consumed, unretained);
     expired_ledger_close(self, *consumed);
@@ -578,7 +580,7 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
         broker_position_of(broker_offsets_spans(self), self->segments.end.ordinal);
     if (end.ledger == self->saved_ledger && !broker_offsets_end_is_closed(self)) return true;
     self->wants_save = self->trims_after_save = true;
-    step_soon(self);
+    advance_soon(self);
     return false;
 }
 
@@ -624,7 +626,7 @@ const struct broker_part_kind broker_part_offsets = {
     .on_settings_change = on_settings_change,
     .on_subscription_open = broker_log_start_opened,
     .on_cursor_reset = broker_offsets_bind_to_start,
-    .filter_entry = broker_log_start_sees,
+    .filter_entry = broker_log_start_filter_entry,
     .filters_compacted = true,
     .on_topic_close = on_topic_close,
     .destroy = destroy,

@@ -46,7 +46,7 @@ void broker_offsets_bind_to_start(struct broker_subscription *subscription);
 
 // Call it when ledgers were offloaded. Their offsets are recorded, so that the next owner need not
 // read the object store before it gives new ones.
-void broker_offsets_note_offload(struct broker_topic *topic);
+void broker_offsets_on_offload(struct broker_topic *topic);
 
 // A query about offsets, owned by the caller. It gives offsets to the topic, which must be ready,
 // and holds the topic.
@@ -62,7 +62,7 @@ struct broker_offset_query {
     struct broker_offset_answer answer;
     uint32_t messages;  // result: of the entry behind the answer's position; 0: there is none
 };
-void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query);
+void broker_offsets_query(struct broker_topic *topic, struct broker_offset_query *query);
 
 // For a feature that reads the log in order, markers included. Returns the offset of the entry's
 // first message, with or without a stamp, and moves `*next` past the entry. `*next` begins as the

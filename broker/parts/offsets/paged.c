@@ -94,7 +94,7 @@ static void on_page(struct managed_page_fetch *fetch, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void page_use(struct rt_task *task) {
+static void page_load(struct rt_task *task) {
     struct refining *self = rt_container_of(task, struct refining, task);
     struct managed_ledger *log = self->offsets->part.topic->log;
     const struct broker_page *page = managed_ledger_page(log, self->ledger);
@@ -108,6 +108,6 @@ void broker_offsets_refine(struct broker_offsets *self, const struct broker_segm
     *refining = (struct refining){
         .offsets = self, .ledger = summary->ledger, .done = done, .context = context};
     broker_topic_hold(self->part.topic);
-    rt_task_init(&refining->task, page_use, "broker.offsets_refine");
+    rt_task_init(&refining->task, page_load, "broker.offsets_refine");
     rt_defer(self->part.topic->loop, &refining->task);
 }

@@ -36,7 +36,7 @@ struct inquiry {
     bool looks_further;  // for a later timestamp than the one that was found
 };
 
-static void inquiry_end(struct inquiry *self, rt_err err) {
+static void query_end(struct inquiry *self, rt_err err) {
     struct broker_topic *topic = self->offsets->part.topic;
     struct broker_offset_query *query = self->query;
     broker_form_scratch_fini(&self->scratch);
@@ -45,12 +45,12 @@ static void inquiry_end(struct inquiry *self, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static struct inquiry *inquiry_of(struct broker_offset_walk *walk) {
+static struct inquiry *query_state_of(struct broker_offset_walk *walk) {
     return rt_container_of(walk, struct inquiry, walk);
 }
 
 // Returns false if the walk has ended, and `err` of the inquiry says how.
-static bool walk_goes_on(struct inquiry *self, rt_err err) {
+static bool walk_try_continue(struct inquiry *self, rt_err err) {
     if (!self->is_found &&
         rt_loop_now(self->walk.topic->loop) > self->deadline_ns + SEARCH_MAX_MS * RT_NS_PER_MS)
         err = RT_EBUSY;
@@ -69,7 +69,7 @@ static bool has_no_record(struct broker_topic *topic, const struct broker_walked
 
 static bool position_visit(struct broker_offset_walk *walk,
                            const struct broker_walked_entry *entry) {
-    struct inquiry *self = inquiry_of(walk);
+    struct inquiry *self = query_state_of(walk);
     struct broker_offset_query *query = self->query;
     if (!self->visits++) {
         query->answer.ordinal = entry->stored->ordinal - 1;
@@ -84,25 +84,25 @@ static bool position_visit(struct broker_offset_walk *walk,
     return false;
 }
 
-static void position_step(struct broker_offset_walk *walk, rt_err err) {
-    struct inquiry *self = inquiry_of(walk);
+static void on_position_walked(struct broker_offset_walk *walk, rt_err err) {
+    struct inquiry *self = query_state_of(walk);
     struct broker_offset_answer *answer = &self->query->answer;
-    if (walk_goes_on(self, err)) return;
+    if (walk_try_continue(self, err)) return;
     if (!self->visits) {
         answer->ordinal = self->offsets->segments.end.ordinal;
         answer->offset = self->offsets->segments.end.offset;
     }
     answer->position = broker_position_of(broker_offsets_spans(self->offsets), answer->ordinal);
     if (self->is_found && walk->place.point.offset == answer->offset) broker_offset_walk_mark(walk);
-    inquiry_end(self, self->err);
+    query_end(self, self->err);
 }
 
 static void position_find(struct inquiry *self, struct broker_offset_point from) {
     self->walk.from = from;
     self->walk.visit = position_visit;
-    self->walk.done = position_step;
+    self->walk.done = on_position_walked;
     self->step_bytes = 1;
-    position_step(&self->walk, RT_OK);
+    on_position_walked(&self->walk, RT_OK);
 }
 
 // A page of ledgers is read first, so that the position is in the right ledger.
@@ -111,7 +111,7 @@ static void rough_position_find(void *inquiry, rt_err err) {
     struct broker_offset_answer *answer = &self->query->answer;
     const int64_t wanted = self->query->question.value, start = answer->bounds.start;
     const struct broker_offset_point point = {0, wanted > start ? wanted : start};
-    if (err || self->walk.topic->state != BROKER_TOPIC_READY) return inquiry_end(self, err);
+    if (err || self->walk.topic->state != BROKER_TOPIC_READY) return query_end(self, err);
     broker_offsets_forget_trimmed(self->offsets);
     const struct broker_segments *segments = &self->offsets->segments;
     size_t i = broker_segments_find(segments, point);
@@ -119,7 +119,7 @@ static void rough_position_find(void *inquiry, rt_err err) {
     if (segment && segment->is_summary)
         return broker_offsets_refine(self->offsets, segment, rough_position_find, self);
     if (segment && broker_offsets_place_roughly(self->offsets, segment, point.offset, answer))
-        return inquiry_end(self, RT_OK);
+        return query_end(self, RT_OK);
     position_find(self, point);
 }
 
@@ -144,7 +144,7 @@ static int64_t first_record_of(struct inquiry *self, const struct broker_walked_
 
 // The search pauses at an entry whose transaction has no known outcome.
 static bool record_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
-    struct inquiry *self = inquiry_of(walk);
+    struct inquiry *self = query_state_of(walk);
     struct broker_offset_answer *answer = &self->query->answer;
     enum broker_dispatch_decision decision =
         entry->facts.is_marker ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
@@ -165,7 +165,7 @@ static bool record_visit(struct broker_offset_walk *walk, const struct broker_wa
 static void record_presume(struct inquiry *self, int64_t offset) {
     self->query->answer.offset = offset;
     self->query->messages = 1;
-    inquiry_end(self, RT_OK);
+    query_end(self, RT_OK);
 }
 
 static bool is_trimmed(struct inquiry *self, int64_t offset) {
@@ -176,15 +176,15 @@ static bool is_trimmed(struct inquiry *self, int64_t offset) {
 }
 
 // The walk silently passes entries that are trimmed during the search.
-static void record_step(struct broker_offset_walk *walk, rt_err err) {
-    struct inquiry *self = inquiry_of(walk);
+static void on_record_walked(struct broker_offset_walk *walk, rt_err err) {
+    struct inquiry *self = query_state_of(walk);
     const int64_t from = self->query->question.value;
     if (walk->topic->state == BROKER_TOPIC_READY && is_trimmed(self, from))
         return record_presume(self, from);
-    if (walk_goes_on(self, err)) return;
+    if (walk_try_continue(self, err)) return;
     if (self->err == RT_ECORRUPT) return record_presume(self, walk->from.offset);
     if (!self->is_found) self->query->answer.offset = self->offsets->segments.end.offset;
-    inquiry_end(self, self->err);
+    query_end(self, self->err);
 }
 
 static void record_find(struct inquiry *self) {
@@ -193,10 +193,10 @@ static void record_find(struct inquiry *self) {
     walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
     query->answer.offset = query->question.value;
     walk->visit = record_visit;
-    walk->done = record_step;
+    walk->done = on_record_walked;
     self->step_bytes = RECORD_STEP_BYTES;
     broker_offset_walk_seek(walk, query->question.value, (struct broker_walk_place){0});
-    record_step(walk, RT_OK);
+    on_record_walked(walk, RT_OK);
 }
 
 // TIMESTAMPS
@@ -243,7 +243,7 @@ static void publish_time_recheck(struct inquiry *self, const struct broker_walke
 }
 
 static bool time_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
-    struct inquiry *self = inquiry_of(walk);
+    struct inquiry *self = query_state_of(walk);
     struct broker_form_summary summary = broker_form_summarize(&entry->facts.parts);
     if (entry->offset >= self->query->answer.bounds.end)
         self->is_found = true;
@@ -258,11 +258,11 @@ static bool time_visit(struct broker_offset_walk *walk, const struct broker_walk
 
 static void time_find(struct inquiry *self, int64_t timestamp_min);
 
-static void time_step(struct broker_offset_walk *walk, rt_err err) {
-    struct inquiry *self = inquiry_of(walk);
+static void on_time_walked(struct broker_offset_walk *walk, rt_err err) {
+    struct inquiry *self = query_state_of(walk);
     const struct broker_offset_question *question = &self->query->question;
     struct broker_offset_answer *answer = &self->query->answer;
-    if (walk_goes_on(self, err)) return;
+    if (walk_try_continue(self, err)) return;
     if (!self->err && answer->offset < 0 && question->subject == BROKER_OFFSET_AT_LARGEST_TIME &&
         !self->looks_further) {
         self->looks_further = true;  // the record that gave the segments their bound is deleted
@@ -275,7 +275,7 @@ static void time_step(struct broker_offset_walk *walk, rt_err err) {
     }
     if (!question->reads_uncommitted && answer->offset >= answer->bounds.stable)
         answer->offset = answer->timestamp = -1;
-    inquiry_end(self, self->err);
+    query_end(self, self->err);
 }
 
 static void time_find(struct inquiry *self, int64_t timestamp_min) {
@@ -285,16 +285,16 @@ static void time_find(struct inquiry *self, int64_t timestamp_min) {
     walk->timestamp_min = timestamp_min;
     walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
     walk->visit = time_visit;
-    walk->done = time_step;
+    walk->done = on_time_walked;
     broker_offset_walk_seek(walk, self->query->answer.bounds.start, (struct broker_walk_place){0});
-    time_step(walk, RT_OK);
+    on_time_walked(walk, RT_OK);
 }
 
 // If the log has no older entry, the compacted ledger may have the wanted one.
 static void on_time_searched(struct broker_search *search) {
     struct inquiry *self = rt_container_of(search, struct inquiry, search);
     if (search->err || self->walk.topic->state != BROKER_TOPIC_READY)
-        return inquiry_end(self, search->err);
+        return query_end(self, search->err);
     if (search->ordinal - 1 > broker_ledger_list_first(broker_offsets_spans(self->offsets)))
         self->walk.from.ordinal = search->ordinal - 1;
     time_find(self, 0);
@@ -346,15 +346,15 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     struct inquiry *self = rt_container_of(save, struct inquiry, save);
     struct broker_offset_answer *answer = &self->query->answer;
     struct broker_topic *topic = self->walk.topic;
-    if (err || topic->state != BROKER_TOPIC_READY) return inquiry_end(self, err);
-    if (!broker_offsets_bounds(topic, &answer->bounds)) return inquiry_end(self, RT_EBUSY);
+    if (err || topic->state != BROKER_TOPIC_READY) return query_end(self, err);
+    if (!broker_offsets_bounds(topic, &answer->bounds)) return query_end(self, RT_EBUSY);
     bool deletes = self->query->question.subject == BROKER_OFFSET_DELETE_BELOW;
     answer->offset = deletes ? answer->bounds.start : answer->bounds.end;
     if (deletes) {
         broker_topic_trim(topic);
         broker_topic_wake(topic);
     }
-    inquiry_end(self, self->err);
+    query_end(self, self->err);
 }
 
 static void on_proved(struct managed_op *op, rt_err err) {
@@ -362,7 +362,7 @@ static void on_proved(struct managed_op *op, rt_err err) {
 }
 
 static void record_write(struct inquiry *self) {
-    if (managed_ledger_is_shadow(self->walk.topic->log)) return inquiry_end(self, RT_EUNSUPPORTED);
+    if (managed_ledger_is_shadow(self->walk.topic->log)) return query_end(self, RT_EUNSUPPORTED);
     self->save.done = on_saved;
     broker_offsets_save_start(self->offsets, &self->save);
 }
@@ -372,7 +372,7 @@ static void start_raise(struct inquiry *self, int64_t offset) {
     struct broker_offset_answer *answer = &self->query->answer;
     if (offset == -1) offset = answer->bounds.end;
     answer->offset = answer->bounds.start;
-    if (offset <= answer->bounds.start) return inquiry_end(self, offset < 0 ? RT_EINVAL : RT_OK);
+    if (offset <= answer->bounds.start) return query_end(self, offset < 0 ? RT_EINVAL : RT_OK);
     if (offset > answer->bounds.end)
         self->err = RT_EINVAL;
     else
@@ -440,7 +440,7 @@ static void answer_find(struct inquiry *self) {
         break;
     case BROKER_OFFSET_CONFIRMED_END:
         if (!managed_ledger_is_shadow(self->walk.topic->log))
-            return managed_ledger_prove(self->walk.topic->log, &self->proof, on_proved);
+            return managed_ledger_prove_ownership(self->walk.topic->log, &self->proof, on_proved);
         answer->offset = bounds->end;
         break;
     case BROKER_OFFSET_TO_POSITION:
@@ -453,10 +453,10 @@ static void answer_find(struct inquiry *self) {
     case BROKER_OFFSET_AT_LARGEST_TIME: return largest_time_find(self);
     case BROKER_OFFSET_DELETE_BELOW: return start_raise(self, question->value);
     }
-    inquiry_end(self, RT_OK);
+    query_end(self, RT_OK);
 }
 
-static void wait_step(struct rt_flush *flush) {
+static void answer_if_ready(struct rt_flush *flush) {
     struct inquiry *self = rt_container_of(flush, struct inquiry, waiter.step);
     struct broker_topic *topic = self->walk.topic;
     bool is_ready = can_answer(self);
@@ -469,14 +469,14 @@ static void wait_step(struct rt_flush *flush) {
     rt_timer_cancel(&self->timer);
     rt_flush_forget(topic->loop, flush);
     if (is_ready) return answer_find(self);
-    inquiry_end(self, RT_EBUSY);
+    query_end(self, RT_EBUSY);
 }
 
 static void on_timer(struct rt_timer *timer) {
-    wait_step(&rt_container_of(timer, struct inquiry, timer)->waiter.step);
+    answer_if_ready(&rt_container_of(timer, struct inquiry, timer)->waiter.step);
 }
 
-void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query) {
+void broker_offsets_query(struct broker_topic *topic, struct broker_offset_query *query) {
     struct inquiry *self = RT_NEW(struct inquiry);
     (void)broker_offsets_require(topic);  // can_answer() waits for them
     query->answer = (struct broker_offset_answer){.offset = -1, .timestamp = -1};
@@ -487,7 +487,7 @@ void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *
     self->deadline_ns = rt_loop_now(topic->loop) + WAIT_MAX_MS * RT_NS_PER_MS;
     broker_topic_hold(topic);
     rt_list_init(&self->waiter.link);
-    rt_flush_init(&self->waiter.step, wait_step, "broker.offset_query");
+    rt_flush_init(&self->waiter.step, answer_if_ready, "broker.offset_query");
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offset_query");
     rt_timer_after(&self->timer, 0);
 }

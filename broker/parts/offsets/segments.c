@@ -15,7 +15,7 @@ struct broker_offset_point broker_segments_begin(const struct broker_segments *s
     return segments->count ? segments->items[0].begin : segments->end;
 }
 
-static void room_reserve(struct broker_segments *segments, size_t more) {
+static void capacity_reserve(struct broker_segments *segments, size_t more) {
     if (segments->items && segments->count + more <= segments->capacity) return;
     segments->capacity = 2 * segments->count + more;
     segments->items = rt_realloc(segments->items, segments->capacity * sizeof(*segments->items));
@@ -30,7 +30,7 @@ void broker_segments_extend(struct broker_segments *segments, struct broker_segm
     segments->end = more.end;
     if (!last || stands_alone || last->ledger != more.ledger ||
         last->is_counted != more.is_counted) {
-        room_reserve(segments, 1);
+        capacity_reserve(segments, 1);
         segments->items[segments->count++] = more;
         return;
     }
@@ -60,7 +60,7 @@ void broker_segments_prepend(struct broker_segments *segments, struct broker_seg
     struct broker_offset_point begin = broker_segments_begin(segments);
     assert(earlier->count);
     assert(earlier->end.ordinal == begin.ordinal && earlier->end.offset == begin.offset);
-    room_reserve(segments, earlier->count);
+    capacity_reserve(segments, earlier->count);
     struct broker_segment *items = segments->items;
     memmove(items + earlier->count, items, segments->count * sizeof(*items));
     memcpy(items, earlier->items, earlier->count * sizeof(*items));
@@ -71,7 +71,7 @@ void broker_segments_prepend(struct broker_segments *segments, struct broker_seg
 void broker_segments_replace(struct broker_segments *segments, size_t index,
                              const struct broker_segments *finer) {
     assert(index < segments->count && finer->count);
-    room_reserve(segments, finer->count);
+    capacity_reserve(segments, finer->count);
     struct broker_segment *at = segments->items + index;
     memmove(at + finer->count, at + 1, (segments->count - index - 1) * sizeof(*at));
     memcpy(at, finer->items, finer->count * sizeof(*at));

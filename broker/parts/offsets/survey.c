@@ -65,7 +65,7 @@ static rt_err older_join(struct broker_offset_survey *self) {
     return RT_OK;
 }
 
-static void survey_end(struct broker_offset_survey *self, rt_err err) {
+static void counting_end(struct broker_offset_survey *self, rt_err err) {
     struct broker_offsets *offsets = self->offsets;
     broker_survey_done_fn *done = self->done;
     if (!err && self->into == &self->older && !is_obsolete(self)) err = older_join(self);
@@ -82,7 +82,7 @@ static void survey_end(struct broker_offset_survey *self, rt_err err) {
 static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
     if (self->is_floating) broker_segments_shift(self->into, offset - self->into->end.offset);
     self->is_floating = false;
-    if (self->into != &self->older) (void)broker_jumps_note(self->offsets, offset);
+    if (self->into != &self->older) (void)broker_jumps_record(self->offsets, offset);
     if (offset < self->into->end.offset) broker_segments_end_at(self->into, offset);
 }
 
@@ -90,11 +90,11 @@ static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
 
 // An entry from after a restore begins at the floor, also if it has no stamp. Returns true if that
 // leaves a gap.
-static bool floor_take(struct broker_offset_survey *self) {
+static bool floor_apply(struct broker_offset_survey *self) {
     struct broker_offsets *offsets = self->offsets;
     const int64_t floor = self->floor;
     if (floor <= self->into->end.offset) return false;
-    (void)broker_jumps_note(offsets, floor);
+    (void)broker_jumps_record(offsets, floor);
     broker_segments_end_at(self->into, floor);
     offsets->is_unrecorded = true;
     return true;
@@ -108,8 +108,8 @@ static void entry_count(struct managed_scan *scan, const struct managed_entry *e
     bool has_stamp = is_decoded && broker_offset_stamp_read(&facts.parts, &stamp);
     if (has_stamp) stamp_align(self, stamp.offset);
     if (is_decoded)
-        broker_chunk_ranges_note(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
-    const bool has_leaped = is_decoded && !has_stamp && floor_take(self);
+        broker_chunk_ranges_record(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
+    const bool has_leaped = is_decoded && !has_stamp && floor_apply(self);
     int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
     if (is_decoded) end += broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
     bool is_full = !has_stamp && self->segment_bytes >= SEGMENT_BYTES_MIN &&
@@ -157,7 +157,7 @@ static bool is_canceled(struct managed_scan *scan) {
 }
 
 static void on_counted(struct managed_scan *scan, rt_err err) {
-    survey_end(survey_of(scan), is_canceled(scan) ? RT_OK : err);
+    counting_end(survey_of(scan), is_canceled(scan) ? RT_OK : err);
 }
 
 static const struct managed_scan_calls scan_calls = {.on_entry = entry_count,
@@ -173,12 +173,12 @@ static void on_probed(struct managed_lookup *lookup, const struct managed_answer
     uint64_t first = self->into->end.ordinal + 1;
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
-    if (is_obsolete(self)) return survey_end(self, RT_OK);
+    if (is_obsolete(self)) return counting_end(self, RT_OK);
     if (answer->outcome == MANAGED_FAILED || answer->err == RT_EUNSUPPORTED)
-        return survey_end(self, answer->err);
+        return counting_end(self, answer->err);
     if (!answer->entry || broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts) ||
         !broker_offset_stamp_read(&facts.parts, &stamp)) {
-        if (topic->state == BROKER_TOPIC_LOADING) return survey_end(self, RT_EAGAIN);
+        if (topic->state == BROKER_TOPIC_LOADING) return counting_end(self, RT_EAGAIN);
         return managed_scan_start(&self->scan, topic->log, first, self->last, &scan_calls);
     }
     if (answer->ordinal == first) self->first_offset = stamp.offset;
@@ -192,11 +192,11 @@ static void on_probed(struct managed_lookup *lookup, const struct managed_answer
         .timestamp_bound = stamp.timestamp_bound};
     stamp_align(self, self->first_offset);
     broker_segments_extend(self->into, all, false);
-    survey_end(self, RT_OK);
+    counting_end(self, RT_OK);
 }
 
-static struct broker_offset_survey *survey_new(struct broker_offsets *offsets, uint64_t ordinal,
-                                               broker_survey_done_fn *done) {
+static struct broker_offset_survey *counting_new(struct broker_offsets *offsets, uint64_t ordinal,
+                                                 broker_survey_done_fn *done) {
     const struct broker_ledger_list *spans = broker_offsets_spans(offsets);
     const struct broker_ledger_span *span =
         broker_ledger_list_find(spans, broker_position_of(spans, ordinal).ledger);
@@ -215,17 +215,17 @@ static struct broker_offset_survey *survey_new(struct broker_offsets *offsets, u
     return offsets->survey;
 }
 
-void broker_offsets_survey_newer(struct broker_offsets *self, broker_survey_done_fn *done) {
+void broker_offsets_count_newer(struct broker_offsets *self, broker_survey_done_fn *done) {
     uint64_t first = self->segments.end.ordinal + 1;
-    struct broker_offset_survey *survey = survey_new(self, first, done);
+    struct broker_offset_survey *survey = counting_new(self, first, done);
     survey->into = &self->segments;
     survey->floor = broker_leap_floor_of_ledger(self->part.topic, survey->ledger);
     managed_lookup_start(&survey->probe, self->part.topic->log, first, on_probed);
 }
 
-void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done_fn *done) {
+void broker_offsets_count_older(struct broker_offsets *self, broker_survey_done_fn *done) {
     uint64_t last = broker_segments_begin(&self->segments).ordinal;
-    struct broker_offset_survey *survey = survey_new(self, last, done);
+    struct broker_offset_survey *survey = counting_new(self, last, done);
     survey->into = &survey->older;
     survey->is_floating = true;
     survey->last = last;
@@ -233,7 +233,7 @@ void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done
                          on_probed);
 }
 
-void broker_offsets_survey_abandon(struct broker_offsets *self) {
+void broker_offsets_count_abandon(struct broker_offsets *self) {
     if (self->survey) self->survey->done = NULL;
     self->survey = NULL;
 }

@@ -13,10 +13,10 @@
 typedef void broker_survey_done_fn(struct broker_offsets *self, rt_err err);
 
 // The log must have an entry after the last segment (newer), or before the first one (older).
-void broker_offsets_survey_newer(struct broker_offsets *self, broker_survey_done_fn *done);
-void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done_fn *done);
+void broker_offsets_count_newer(struct broker_offsets *self, broker_survey_done_fn *done);
+void broker_offsets_count_older(struct broker_offsets *self, broker_survey_done_fn *done);
 // The scan under way, if there is one, changes nothing more and does not call `done`.
-void broker_offsets_survey_abandon(struct broker_offsets *self);
+void broker_offsets_count_abandon(struct broker_offsets *self);
 
 // Returns the latest timestamp of the entry's records, or -1.
 int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts);

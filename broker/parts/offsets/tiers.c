@@ -3,7 +3,8 @@
 #include "broker/storage/log/managed_tiers.h"
 
 // Returns the offset after the ledger that ends at this ordinal, but at least the log start.
-static int64_t offset_behind(const struct broker_offsets *self, uint64_t ordinal, int64_t start) {
+static int64_t offset_after_ordinal(const struct broker_offsets *self, uint64_t ordinal,
+                                    int64_t start) {
     const struct broker_segments *segments = &self->segments;
     if (ordinal <= broker_ledger_list_first(broker_offsets_spans(self))) return start;
     size_t i = broker_segments_find(segments, (struct broker_offset_point){ordinal, -1});
@@ -13,13 +14,14 @@ static int64_t offset_behind(const struct broker_offsets *self, uint64_t ordinal
 
 int64_t broker_offsets_local_start(const struct broker_offsets *self,
                                    const struct broker_offset_bounds *bounds) {
-    return offset_behind(self, managed_ledger_tiers(self->part.topic->log).released, bounds->start);
+    return offset_after_ordinal(self, managed_ledger_tiers(self->part.topic->log).released,
+                                bounds->start);
 }
 
 int64_t broker_offsets_last_tiered(const struct broker_offsets *self,
                                    const struct broker_offset_bounds *bounds) {
-    int64_t end =
-        offset_behind(self, managed_ledger_tiers(self->part.topic->log).offloaded, bounds->start);
+    int64_t end = offset_after_ordinal(self, managed_ledger_tiers(self->part.topic->log).offloaded,
+                                       bounds->start);
     return end > bounds->start ? end - 1 : -1;
 }
 

@@ -73,7 +73,7 @@ void broker_offset_walk_seek(struct broker_offset_walk *walk, int64_t offset,
     walk->passed_ledger = 0;
 }
 
-void broker_offset_walk_note_end(struct broker_offset_walk *walk) {
+void broker_offset_walk_record_end(struct broker_offset_walk *walk) {
     const struct broker_offset_point end = broker_offsets_of(walk->topic)->segments.end;
     assert(!walk->read);
     if (!walk->place.is_set && walk->from.offset == end.offset) place_set(walk, end, IN_LOG);
@@ -109,7 +109,7 @@ static void step_end(struct broker_walk_read *step, rt_err err) {
     walk->done(walk, err);
 }
 
-static bool is_early(const struct broker_offset_walk *walk, int64_t timestamp_bound) {
+static bool is_before_min_time(const struct broker_offset_walk *walk, int64_t timestamp_bound) {
     return walk->timestamp_min && walk->place.compacted_ledger == IN_LOG &&
            timestamp_bound < walk->timestamp_min;
 }
@@ -122,13 +122,13 @@ static bool probe_suffices(struct managed_read *read, const struct managed_outli
     const struct broker_offset_point begin = {read->first - outline->before - 1, outline->offset};
     const struct broker_offset_point end = {read->first + outline->behind,
                                             outline->offset + outline->offsets};
-    if (is_early(walk, outline->timestamp_bound) || end.offset <= walk->from.offset) {
+    if (is_before_min_time(walk, outline->timestamp_bound) || end.offset <= walk->from.offset) {
         if (end.ordinal > step->segment.end.ordinal) return false;
         walk->place.point = end;
         return true;
     }
-    if (is_early(walk, outline->first_timestamp_bound) || begin.offset < walk->from.offset ||
-        begin.ordinal < walk->place.point.ordinal)
+    if (is_before_min_time(walk, outline->first_timestamp_bound) ||
+        begin.offset < walk->from.offset || begin.ordinal < walk->place.point.ordinal)
         return false;
     walk->high = begin;
     if (begin.offset == walk->from.offset) walk->place.point = begin;
@@ -163,7 +163,7 @@ static void on_probed(struct managed_read *read, rt_err err) {
         return step_end(step, RT_OK);
     }
     int64_t end = stamp.offset + broker_offsets_taken(&facts, &stamp);
-    if (is_early(walk, stamp.timestamp_bound) || end <= walk->from.offset) {
+    if (is_before_min_time(walk, stamp.timestamp_bound) || end <= walk->from.offset) {
         walk->place.point = (struct broker_offset_point){read->first, end};
     } else {
         walk->high = (struct broker_offset_point){read->first - 1, stamp.offset};
@@ -204,7 +204,7 @@ static void on_recounted(void *context, rt_err err, struct broker_offset_point n
     step_end(step, err);
 }
 
-static void loss_pass(struct broker_walk_read *step, rt_err err) {
+static void read_error_handle(struct broker_walk_read *step, rt_err err) {
     struct broker_offset_walk *walk = step->walk;
     const struct broker_offset_point loss = {
         broker_offsets_last_lost(walk->topic, &step->read, err), walk->place.point.offset};
@@ -225,7 +225,7 @@ static size_t mean_size(const struct managed_read *read) {
 static void on_entries(struct managed_read *read, rt_err err) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     if (step->walk->topic->state != BROKER_TOPIC_READY) return step_end(step, RT_EAGAIN);
-    if (err) return loss_pass(step, err);
+    if (err) return read_error_handle(step, err);
     step->walk->suspects_damage = false;
     if (!err && read->count) step->walk->entry_bytes = mean_size(read);
     for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++)
@@ -235,8 +235,9 @@ static void on_entries(struct managed_read *read, rt_err err) {
 
 // FINDING THE PLACE
 
-static void marks_apply(struct broker_offset_walk *walk, const struct broker_offsets *offsets,
-                        const struct broker_segment *segment) {
+static void place_advance_to_mark(struct broker_offset_walk *walk,
+                                  const struct broker_offsets *offsets,
+                                  const struct broker_segment *segment) {
     for (unsigned i = 0; i < BROKER_OFFSET_MARKS; i++) {
         struct broker_offset_point mark = offsets->marks[i];
         if (mark.ordinal > walk->place.point.ordinal && mark.ordinal < segment->end.ordinal &&
@@ -268,7 +269,7 @@ static const struct broker_segment *segment_enter(struct broker_offset_walk *wal
     const struct broker_segment *segment = &segments->items[i];
     if (!is_placed || point->ordinal < segment->begin.ordinal) {
         place_set(walk, segment->begin, IN_LOG);
-        marks_apply(walk, offsets, segment);
+        place_advance_to_mark(walk, offsets, segment);
         if (!segment->is_counted) walk->high = segment->end;
     }
     if (point->ordinal == segment->begin.ordinal) *point = segment->begin;
@@ -315,7 +316,8 @@ static uint64_t probe_choose(struct broker_offset_walk *walk) {
 
 // Estimates how many entries fit into `size`. A bookie reads ahead by the requested count, and with
 // many partitions its cache drops the excess before the next read comes.
-static unsigned count_estimate(const struct broker_offset_walk *walk, size_t size, uint64_t left) {
+static unsigned read_count_estimate(const struct broker_offset_walk *walk, size_t size,
+                                    uint64_t left) {
     uint64_t count = walk->entry_bytes ? size / walk->entry_bytes : FIRST_READ_COUNT;
     if (count > READ_COUNT_MAX) count = READ_COUNT_MAX;
     if (count > left) count = left;
@@ -332,7 +334,7 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
     step->read = (struct managed_read){.first = probe ? probe : point.ordinal + 1, .count_max = 1};
     if (!probe && !walk->suspects_damage) {
         step->read.size_max = skips ? SKIP_BYTES : size_max;
-        step->read.count_max = count_estimate(walk, step->read.size_max, left);
+        step->read.count_max = read_count_estimate(walk, step->read.size_max, left);
     }
     step->read.is_shared = walk->is_shared && !walk->suspects_damage;
     if (walk->place.compacted_ledger == IN_LOG && (probe || skips))

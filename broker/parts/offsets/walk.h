@@ -51,7 +51,7 @@ bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, siz
 // Announces steps of `size` bytes in all, as managed_ledger_expect() does, unless they search.
 bool broker_offset_walk_expect(struct broker_offset_walk *walk, size_t size);
 // Lets a walk that waits at the end of the log go on from there without a search.
-void broker_offset_walk_note_end(struct broker_offset_walk *walk);
+void broker_offset_walk_record_end(struct broker_offset_walk *walk);
 // Lets later walks from the same offset begin without a search.
 void broker_offset_walk_mark(const struct broker_offset_walk *walk);
 

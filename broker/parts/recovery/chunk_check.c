@@ -36,7 +36,7 @@ struct chunk_check {
     struct rt_timer again;
 };
 
-static bool is_same(const struct broker_chunk_key *a, const struct broker_chunk_key *b) {
+static bool keys_equal(const struct broker_chunk_key *a, const struct broker_chunk_key *b) {
     return memcmp(a, b, sizeof(*a)) == 0;
 }
 
@@ -44,7 +44,7 @@ static struct message *known_find(const struct chunk_check *self,
                                   const struct broker_chunk_key *key) {
     struct message *all = (void *)self->known.data;
     for (size_t i = self->known.size / sizeof(*all); i-- > 0;) {
-        if (is_same(&all[i].key, key)) return &all[i];
+        if (keys_equal(&all[i].key, key)) return &all[i];
     }
     return NULL;
 }
@@ -67,7 +67,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     self->bytes += entry->payload.size;
     if (self->bytes >= SEARCH_BYTES_MAX) managed_scan_pause(scan);
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
-        !broker_chunk_read(&facts, &chunk) || !is_same(&chunk.key, &self->wanted.key))
+        !broker_chunk_read(&facts, &chunk) || !keys_equal(&chunk.key, &self->wanted.key))
         return;
     if (chunk.index + 1 == chunk.key.count && entry->ordinal > self->end)
         self->end = entry->ordinal;
@@ -78,7 +78,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
 
 // Moves to the next earlier range. Returns false if all entries have been searched. The first
 // ranges are short, since chunks are large.
-static bool range_recede(struct chunk_check *self) {
+static bool range_move_back(struct chunk_check *self) {
     if (self->first <= self->begin) return false;
     self->step = 2 * self->step < STEP_MAX ? 2 * self->step : STEP_MAX;
     self->last = self->first - 1;
@@ -91,7 +91,7 @@ static void search_end(struct chunk_check *self) {
     broker_topic_resume(self->topic);
 }
 
-static void again_fire(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     search_end(rt_container_of(timer, struct chunk_check, again));
 }
 
@@ -109,7 +109,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
         search_end(self);
     } else if (err) {
         rt_timer_retry(&self->again, RT_RETRY_NORMAL);
-    } else if (self->bytes < SEARCH_BYTES_MAX && !self->found.ordinal && range_recede(self)) {
+    } else if (self->bytes < SEARCH_BYTES_MAX && !self->found.ordinal && range_move_back(self)) {
         range_scan(self);
     } else {
         self->found.has_end = self->end > self->found.ordinal;
@@ -148,7 +148,7 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
     self->step = 1;
     self->begin = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
-    if (!range_recede(self)) return false;
+    if (!range_move_back(self)) return false;
     range_scan(self);
     return true;
 }
@@ -187,7 +187,7 @@ void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publis
     if (!broker_chunk_read(publish->facts, &chunk)) return;
     struct message *known = known_find(self, &chunk.key);
     if (known) *known = (struct message){0};
-    if (self->is_searching && is_same(&self->wanted.key, &chunk.key)) self->is_outdated = true;
+    if (self->is_searching && keys_equal(&self->wanted.key, &chunk.key)) self->is_outdated = true;
 }
 
 // LIFE
@@ -195,7 +195,7 @@ void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publis
 struct chunk_check *chunk_check_new(struct broker_topic *topic) {
     struct chunk_check *self = RT_NEW(struct chunk_check);
     self->topic = topic;
-    rt_timer_init(&self->again, topic->loop, again_fire, "broker.chunk_check");
+    rt_timer_init(&self->again, topic->loop, retry_fire, "broker.chunk_check");
     return self;
 }
 

@@ -14,15 +14,15 @@ static const char *text_of(const json_t *record, const char *member, struct rt_a
     return text && *text ? rt_arena_text(arena, rt_bytes_of(text)) : NULL;
 }
 
-static const char *copy(struct rt_arena *arena, const char *text) {
+static const char *text_copy(struct rt_arena *arena, const char *text) {
     return text && *text ? rt_arena_text(arena, rt_bytes_of(text)) : NULL;
 }
 
 // Returns the record's value, or else the configured one.
-static const char *either(const json_t *record, const char *member, const char *configured,
-                          struct rt_arena *arena) {
+static const char *text_or_default(const json_t *record, const char *member, const char *configured,
+                                   struct rt_arena *arena) {
     const char *text = text_of(record, member, arena);
-    return text ? text : copy(arena, configured);
+    return text ? text : text_copy(arena, configured);
 }
 
 // ADDRESSES
@@ -48,7 +48,7 @@ static rt_err addresses_read(const json_t *record, bool prefers_tls, struct rt_a
 
 // CREDENTIALS
 
-static void stores_read(const json_t *record, struct rt_arena *arena, struct rt_tls *tls) {
+static void key_stores_read(const json_t *record, struct rt_arena *arena, struct rt_tls *tls) {
     const char *keys = text_of(record, "brokerClientTlsKeyStore", arena);
     const char *trust = text_of(record, "brokerClientTlsTrustStore", arena);
     if (keys) {
@@ -68,17 +68,18 @@ static void tls_read(const json_t *record, const struct broker_config *config,
     struct rt_tls own = {.ca_file = may_believe ? NULL : RT_TLS_SYSTEM_TRUST};
     if (config) own = broker_config_client_tls(config, may_believe);
     *tls = (struct rt_tls){
-        .cert_file = either(record, "brokerClientCertificateFilePath", own.cert_file, arena),
-        .key_file = either(record, "brokerClientKeyFilePath", own.key_file, arena),
-        .key_password = copy(arena, own.key_password),
-        .ca_file = either(record, "brokerClientTrustCertsFilePath", own.ca_file, arena),
-        .ca_password = copy(arena, own.ca_password),
+        .cert_file =
+            text_or_default(record, "brokerClientCertificateFilePath", own.cert_file, arena),
+        .key_file = text_or_default(record, "brokerClientKeyFilePath", own.key_file, arena),
+        .key_password = text_copy(arena, own.key_password),
+        .ca_file = text_or_default(record, "brokerClientTrustCertsFilePath", own.ca_file, arena),
+        .ca_password = text_copy(arena, own.ca_password),
         .any_server_name = own.any_server_name,
         .any_name_setting = own.any_name_setting,
-        .versions = copy(arena, own.versions),
-        .ciphers = copy(arena, own.ciphers)};
+        .versions = text_copy(arena, own.versions),
+        .ciphers = text_copy(arena, own.ciphers)};
     if (json_is_true(json_object_get(record, "brokerClientTlsEnabledWithKeyStore")))
-        stores_read(record, arena, tls);
+        key_stores_read(record, arena, tls);
     tls->verify_peer = tls->ca_file != NULL;
 }
 
@@ -88,8 +89,8 @@ static rt_err auth_read(const json_t *record, const struct broker_config *config
     const char *plugin = text_of(record, "authenticationPlugin", arena);
     const char *params = text_of(record, "authenticationParameters", arena);
     if (!plugin && config) {
-        plugin = copy(arena, config->client_auth_plugin);
-        params = copy(arena, config->client_auth_params);
+        plugin = text_copy(arena, config->client_auth_plugin);
+        params = text_copy(arena, config->client_auth_params);
     }
     rt_err err = client_credentials_check(plugin, params, why);
     if (err) return rt_why_prefix(why, RT_EINVAL, "its authentication plugin");
@@ -121,8 +122,9 @@ rt_err replication_cluster_data_read(struct rt_bytes record, const struct broker
 // resend within the 30 s that a publish or a request may take.
 enum { OWN_KEEP_ALIVE_MS = 10000 };
 
-void replication_cluster_data_log_in(struct replication_cluster_data *data,
-                                     const struct broker_config *config, struct rt_arena *arena) {
+void replication_cluster_data_set_own_auth(struct replication_cluster_data *data,
+                                           const struct broker_config *config,
+                                           struct rt_arena *arena) {
     const struct rt_bytes secret = config ? broker_own_secret(config) : RT_BYTES("", 0);
     data->only_address = config ? config->process.own_address : NULL;
     if (!secret.size) return;
@@ -139,7 +141,7 @@ rt_err replication_cluster_data_own(const char *url, const char *url_tls,
     rt_json_print(urls, &record);
     json_decref(urls);
     rt_err err = replication_cluster_data_read(rt_buf_bytes(&record), config, arena, data, why);
-    replication_cluster_data_log_in(data, config, arena);
+    replication_cluster_data_set_own_auth(data, config, arena);
     rt_buf_fini(&record);
     return err;
 }

@@ -38,8 +38,9 @@ rt_err replication_cluster_data_own(const char *url, const char *url_tls,
                                     struct replication_cluster_data *data, struct rt_why *why);
 
 // Lets `data`, which describes the broker's own cluster, use the broker's own login.
-void replication_cluster_data_log_in(struct replication_cluster_data *data,
-                                     const struct broker_config *config, struct rt_arena *arena);
+void replication_cluster_data_set_own_auth(struct replication_cluster_data *data,
+                                           const struct broker_config *config,
+                                           struct rt_arena *arena);
 
 // Every client that connects within its cluster starts from these options, which borrow from
 // `data`. It may shorten the keep-alive interval down to 3 s: a broker that does not read a

@@ -62,9 +62,9 @@ rt_err replication_compacted_read(const struct replication_compacted_backlog *se
     return RT_OK;
 }
 
-void replication_compacted_take(struct replication_compacted_backlog *self,
-                                const struct broker_subscription *cursor,
-                                struct managed_read *read) {
+void replication_compacted_apply_read(struct replication_compacted_backlog *self,
+                                      const struct broker_subscription *cursor,
+                                      struct managed_read *read) {
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
     self->read = read->entries[read->count - 1].position;
     while (read->count &&

@@ -35,8 +35,8 @@ rt_err replication_compacted_read(const struct replication_compacted_backlog *se
                                   const struct broker_subscription *cursor,
                                   struct managed_read *read, managed_read_done_fn *done);
 // Drops the entries of a successful read that the log is to provide. The others get the ordinal 0.
-void replication_compacted_take(struct replication_compacted_backlog *self,
-                                const struct broker_subscription *cursor,
-                                struct managed_read *read);
+void replication_compacted_apply_read(struct replication_compacted_backlog *self,
+                                      const struct broker_subscription *cursor,
+                                      struct managed_read *read);
 
 #endif

@@ -23,7 +23,7 @@ static bool is_expired(const struct broker_replicator *self,
 
 // Records that the replicator skips an expired message, which it may reach before the topic's
 // expiry check does.
-static void expiry_note(struct broker_replicator *self, const struct managed_entry *entry) {
+static void expiry_record(struct broker_replicator *self, const struct managed_entry *entry) {
     if (!entry->ordinal || broker_position_compare(entry->position, self->confirmed) <= 0) return;
     self->last_expired = entry->ordinal;
     broker_taken_widen(self->cursor, (struct broker_taken){entry->ordinal - 1, entry->ordinal});
@@ -38,9 +38,9 @@ static bool is_foreign_marker(const struct broker_entry_facts *facts) {
 
 // Records the position of a message that is left out here but meant for another cluster. `geminga
 // region status` looks for such messages in the backlogs of slower replicators.
-static void restriction_note(const struct broker_replicator *self,
-                             const struct managed_entry *entry,
-                             const struct broker_entry_facts *facts) {
+static void restriction_record(const struct broker_replicator *self,
+                               const struct managed_entry *entry,
+                               const struct broker_entry_facts *facts) {
     const struct broker_subscription *at = self->topic->cursors;
     struct rt_bytes schema;
     if (facts->is_marker || facts->is_replicated || !entry->ordinal) return;
@@ -56,7 +56,7 @@ static bool is_addressed(const struct broker_replicator *self, const struct mana
                          const struct broker_entry_facts *facts, struct rt_bytes *schema) {
     if (facts->is_replicated) return false;
     if (replication_entry_is_for(facts->parts.metadata, self->cluster, schema)) return true;
-    restriction_note(self, entry, facts);
+    restriction_record(self, entry, facts);
     return false;
 }
 
@@ -75,7 +75,7 @@ enum broker_dispatch_decision replication_entry_decision(struct broker_replicato
     if ((is_foreign_marker(facts) && !is_understood) || !is_addressed(self, entry, facts, schema))
         return BROKER_DISPATCH_SKIP;
     if (is_expired(self, facts)) {
-        if (!facts->is_marker) expiry_note(self, entry);
+        if (!facts->is_marker) expiry_record(self, entry);
         return BROKER_DISPATCH_SKIP;
     }
     for (; *kind && !decision; kind++) {

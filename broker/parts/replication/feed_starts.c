@@ -16,7 +16,7 @@ enum { TIMEOUT_MS = 15000, END_SIZE = 18 };
 
 // Stores the first ledger that a queue's feed subscription reads, unless it is known. A
 // subscription of release 0.3 may have begun earlier, which costs only duplicates.
-void feed_start_note(struct broker_subscription *subscription) {
+void feed_start_record(struct broker_subscription *subscription) {
     const struct managed_ledger *log = subscription->topic->log;
     int64_t ledger = 0;
     if (!broker_subscription_feeds_queue(subscription) || !managed_ledger_spans(log)->count ||
@@ -44,12 +44,12 @@ static json_t *start_of(json_t *stats, uint64_t queue_id) {
     return NULL;
 }
 
-static void failure_note(struct feed_starts *self, uint64_t now_ns) {
+static void failure_record(struct feed_starts *self, uint64_t now_ns) {
     if (!self->failing_ns) self->failing_ns = now_ns;
     self->paused_ns = now_ns + rt_backoff_max_ns(RT_RETRY_SHORT, 1);
 }
 
-static void on_answer(struct replication_web_request *request) {
+static void on_reply(struct replication_web_request *request) {
     struct feed_starts *self = rt_container_of(request, struct feed_starts, request);
     json_t *stats = NULL;
     if (request->status == 200)
@@ -59,7 +59,7 @@ static void on_answer(struct replication_web_request *request) {
         json_object_set_nocheck(self->known, (const char *)self->key.data, start);
         self->failing_ns = 0;
     } else {
-        failure_note(self, rt_loop_now(self->topic->loop));
+        failure_record(self, rt_loop_now(self->topic->loop));
     }
     json_decref(stats);
     rt_buf_fini(&request->answer);
@@ -90,7 +90,7 @@ static bool request_send(struct feed_starts *self, const struct broker_subscript
     rt_buf_print(&path, "/internalStats%c", 0);
     self->topic = cursor->topic;
     broker_topic_hold(self->topic);
-    self->request = (struct replication_web_request){.done = on_answer};
+    self->request = (struct replication_web_request){.done = on_reply};
     replication_web_request(&self->request, self->topic->loop, &self->peer->data, "GET",
                             (const char *)path.data, "");
     rt_buf_fini(&path);
@@ -110,7 +110,7 @@ rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscripti
             self->queue_id = queue_id;
             rt_buf_append(&self->key, rt_buf_bytes(&key));
         } else {
-            failure_note(self, now_ns);
+            failure_record(self, now_ns);
         }
     }
     rt_buf_fini(&key);

@@ -24,7 +24,7 @@ struct feed_starts {
 };
 
 // Called for every subscription that is opened.
-void feed_start_note(struct broker_subscription *subscription);
+void feed_start_record(struct broker_subscription *subscription);
 
 // Finds the first ledger of `partition`, a full name, that the queue with this id has read in the
 // cluster of `cursor`, a replicator's cursor on the queue's topic. Fails with RT_EBUSY while that

@@ -6,8 +6,8 @@ size_t replication_share_limit(size_t limit_bytes, unsigned clusters, unsigned l
     return limit_bytes / PART / (clusters ? clusters : 1) / (loops ? loops : 1);
 }
 
-bool replication_share_take(struct replication_share *share, size_t limit_bytes, size_t *held,
-                            size_t bytes) {
+bool replication_share_reserve(struct replication_share *share, size_t limit_bytes, size_t *held,
+                               size_t bytes) {
     size_t others = share->used_bytes - *held;
     if (others && others + bytes > limit_bytes) return false;
     replication_share_set(share, held, bytes);

@@ -20,8 +20,8 @@ size_t replication_share_limit(size_t limit_bytes, unsigned clusters, unsigned l
 // Reserves `bytes` for a replicator, which has `*held`. Returns false if the other replicators have
 // reserved too much. The first one always gets its bytes, so that replication goes on.
 [[nodiscard]]
-bool replication_share_take(struct replication_share *share, size_t limit_bytes, size_t *held,
-                            size_t bytes);
+bool replication_share_reserve(struct replication_share *share, size_t limit_bytes, size_t *held,
+                               size_t bytes);
 // Sets a replicator's reservation to `bytes`; 0 releases all of it.
 void replication_share_set(struct replication_share *share, size_t *held, size_t bytes);
 

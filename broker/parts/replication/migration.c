@@ -31,7 +31,7 @@ static struct migration *migration_of(const struct broker_topics *topics) {
 
 // TOPICS
 
-static bool space_moves(const struct broker_topic *topic) {
+static bool is_namespace_migrated(const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct rt_bytes space = broker_name_namespace(name);
     struct rt_bytes data = broker_namespace_record(&topic->topics->spaces, space);
@@ -44,7 +44,7 @@ static bool space_moves(const struct broker_topic *topic) {
     return is_migrated;
 }
 
-static bool may_move(const struct broker_topic *topic) {
+static bool may_migrate(const struct broker_topic *topic) {
     return topic->name.is_persistent && topic->log && !broker_topic_is_internal(&topic->name) &&
            !broker_name_is_system(&topic->name);
 }
@@ -53,7 +53,7 @@ static bool has_url(const struct migration *self) {
     return self->url.size || self->url_tls.size;
 }
 
-static bool is_replicated(const struct broker_topic *topic) {
+static bool is_fully_replicated(const struct broker_topic *topic) {
     const struct broker_subscription *cursor = topic->cursors;
     for (; cursor; cursor = cursor->hh.next) {
         if (broker_replication_cluster(cursor) && broker_subscription_backlog(cursor)) return false;
@@ -64,13 +64,15 @@ static bool is_replicated(const struct broker_topic *topic) {
 bool broker_migration_of(const struct broker_topic *topic, struct broker_migration *target) {
     const struct migration *self = migration_of(topic->topics);
     *target = (struct broker_migration){0};
-    if (!self || !self->has_begun || !may_move(topic) || !managed_ledger_is_terminated(topic->log))
+    if (!self || !self->has_begun || !may_migrate(topic) ||
+        !managed_ledger_is_terminated(topic->log))
         return false;
     if (!self->is_known) return true;
-    if (!has_url(self) || (!self->is_on && !space_moves(topic))) return false;
+    if (!has_url(self) || (!self->is_on && !is_namespace_migrated(topic))) return false;
     target->url = rt_buf_bytes(&self->url);
     target->url_tls = rt_buf_bytes(&self->url_tls);
-    target->is_replicated = managed_ledger_info(topic->log)->has_terminated && is_replicated(topic);
+    target->is_replicated =
+        managed_ledger_info(topic->log)->has_terminated && is_fully_replicated(topic);
     return true;
 }
 
@@ -97,7 +99,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
 }
 
 // Consumers may have been told of the end of the topic before its migration was known.
-static void consumers_move(struct broker_topic *topic) {
+static void consumers_migrate(struct broker_topic *topic) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {
         rt_list_each (node, &subscription->consumers)
@@ -107,13 +109,13 @@ static void consumers_move(struct broker_topic *topic) {
 }
 
 // Called when a topic was loaded, and when the policies of the cluster or the namespace change.
-static void topic_move(struct broker_topic *topic) {
+static void topic_migrate(struct broker_topic *topic) {
     const struct migration *self = migration_of(topic->topics);
     struct broker_migration target;
-    if (topic->state != BROKER_TOPIC_READY || !may_move(topic) || !self->is_known) return;
-    if (broker_migration_of(topic, &target)) return consumers_move(topic);
+    if (topic->state != BROKER_TOPIC_READY || !may_migrate(topic) || !self->is_known) return;
+    if (broker_migration_of(topic, &target)) return consumers_migrate(topic);
     if (managed_ledger_is_terminated(topic->log) || !has_url(self) ||
-        (!self->terminates && !space_moves(topic)))
+        (!self->terminates && !is_namespace_migrated(topic)))
         return;
     struct ending *ending = RT_NEW(struct ending);
     ending->topic = topic;
@@ -121,26 +123,26 @@ static void topic_move(struct broker_topic *topic) {
     managed_ledger_terminate(topic->log, &ending->op, on_terminated);
 }
 
-static void topics_move(const struct migration *self) {
+static void topics_migrate(const struct migration *self) {
     struct broker_topic *topic, *next;
-    HASH_ITER (hh, self->topics->items, topic, next) topic_move(topic);
+    HASH_ITER (hh, self->topics->items, topic, next) topic_migrate(topic);
 }
 
-static void again_fire(struct rt_timer *timer) {
-    topics_move(rt_container_of(timer, const struct migration, again));
+static void migrate_retry_fire(struct rt_timer *timer) {
+    topics_migrate(rt_container_of(timer, const struct migration, again));
 }
 
 // THE RECORD
 
 static void record_read(struct migration *self);
 
-static void text_take(const json_t *urls, const char *name, struct rt_buf *text) {
+static void url_copy(const json_t *urls, const char *name, struct rt_buf *text) {
     const char *value = json_string_value(json_object_get(urls, name));
     rt_buf_clear(text);
     if (value) rt_buf_print(text, "%s", value);
 }
 
-static void record_take(struct migration *self, struct rt_bytes data) {
+static void record_apply(struct migration *self, struct rt_bytes data) {
     json_t *record = NULL;
     if (data.size && rt_json_parse(data, &record, NULL)) {
         rt_log_error("broker", "the record that says whether the cluster migrates is damaged");
@@ -148,8 +150,8 @@ static void record_take(struct migration *self, struct rt_bytes data) {
     }
     const json_t *urls = json_object_get(record, "migratedClusterUrl");
     bool was_on = self->is_on, did_terminate = self->terminates;
-    text_take(urls, "brokerServiceUrl", &self->url);
-    text_take(urls, "brokerServiceUrlTls", &self->url_tls);
+    url_copy(urls, "brokerServiceUrl", &self->url);
+    url_copy(urls, "brokerServiceUrlTls", &self->url_tls);
     self->is_on = json_is_true(json_object_get(record, "migrated"));
     self->terminates = self->is_on && json_is_true(json_object_get(record, "terminatesTopics"));
     self->is_known = true;
@@ -161,7 +163,7 @@ static void record_take(struct migration *self, struct rt_bytes data) {
         rt_log_warn("broker",
                     "topics are not terminated, since an earlier release or a broker of Apache "
                     "stored that the cluster migrates; repeat update-cluster-migration");
-    topics_move(self);
+    topics_migrate(self);
 }
 
 static void migration_free(struct migration *self) {
@@ -179,7 +181,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (self->is_closing) return migration_free(self);
     if (self->reads_again) return record_read(self);
     if (err && err != RT_ENOTFOUND) return rt_timer_retry(&self->retry, RT_RETRY_LONG);
-    record_take(self, err ? RT_BYTES(NULL, 0) : op->data);
+    record_apply(self, err ? RT_BYTES(NULL, 0) : op->data);
 }
 
 static void record_read(struct migration *self) {
@@ -213,7 +215,7 @@ static void on_loop_start(struct broker_topics *topics) {
     self->topics = topics;
     self->watch.fired = on_changed;
     rt_timer_init(&self->retry, topics->loop, retry_fire, "broker.migration");
-    rt_timer_init(&self->again, topics->loop, again_fire, "broker.migration_again");
+    rt_timer_init(&self->again, topics->loop, migrate_retry_fire, "broker.migration_again");
     broker_common_add(topics, &self->common, &broker_part_migration);
 }
 
@@ -238,7 +240,7 @@ static void on_settings_change(struct broker_topic *topic) {
         self->has_begun = true;
         record_read(self);
     }
-    topic_move(topic);
+    topic_migrate(topic);
 }
 
 const struct broker_part_kind broker_part_migration = {

@@ -152,12 +152,12 @@ static struct broker_subscription *queue_of(struct broker_topic *topic) {
     return queue && queue->cursor ? queue : NULL;
 }
 
-void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal) {
+void queue_copies_record_removal(struct broker_topic *topic, uint64_t ordinal) {
     if (!copies_of(topic) || !queue_of(topic)) return;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const struct broker_replicator *replicator = broker_replicator_of(at);
         if (replicator && replicator->queue < REPLICATED_QUEUE_REFUSED)
-            return replication_removal_note(queue_of(topic), ordinal);
+            return replication_removal_record(queue_of(topic), ordinal);
     }
     replication_position_withhold(queue_of(topic), ordinal);
 }
@@ -165,7 +165,7 @@ void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal) {
 static void on_entry_event(struct broker_part *part, const struct broker_event *event) {
     if ((event->kind == BROKER_EVENT_CLEARED || event->kind == BROKER_EVENT_EXPIRED) &&
         event->subscription && broker_subscription_is_queue(event->subscription))
-        queue_copies_note_removal(part->topic, event->last);
+        queue_copies_record_removal(part->topic, event->last);
 }
 
 // MARKERS
@@ -187,7 +187,7 @@ static void on_written(struct broker_publish *publish, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void writing_run(struct rt_task *task) {
+static void marker_publish(struct rt_task *task) {
     struct writing *writing = rt_container_of(task, struct writing, start);
     struct broker_entry_facts facts;
     if (writing->topic->state != BROKER_TOPIC_READY ||
@@ -212,7 +212,7 @@ static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t ques
     writing->entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
     broker_topic_hold(topic);
-    rt_task_init(&writing->start, writing_run, "broker.queue_marker");
+    rt_task_init(&writing->start, marker_publish, "broker.queue_marker");
     rt_defer(topic->loop, &writing->start);
 }
 
@@ -334,7 +334,7 @@ static void on_settings_change(struct broker_topic *topic) {
     struct copies *self = copies_of(topic);
     if (!self && broker_topic_is_queue(topic) &&
         (topic->settings.replicates ||
-         (queue_of(topic) && replication_position_was_told(queue_of(topic)))))
+         (queue_of(topic) && replication_position_was_reported(queue_of(topic)))))
         self = copies_add(topic);
     if (self && topic->state == BROKER_TOPIC_READY) rt_timer_after(&self->closing, 0);
 }
@@ -361,7 +361,7 @@ const struct broker_part_kind broker_part_queue_copies = {.name = "queue copies"
                                                           .before_producer_add =
                                                               before_producer_add,
                                                           .reject_producer = reject_producer,
-                                                          .on_subscription_open = feed_start_note,
+                                                          .on_subscription_open = feed_start_record,
                                                           .on_topic_close = on_topic_close,
                                                           .check_publish = check_publish,
                                                           .on_entry_event = on_entry_event,

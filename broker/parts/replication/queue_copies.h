@@ -38,7 +38,7 @@ rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes clu
                                  const char *partition, struct rt_bytes entry);
 
 // Called when an operator removes messages of the queue up to this ordinal.
-void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal);
+void queue_copies_record_removal(struct broker_topic *topic, uint64_t ordinal);
 // Whether a report of the cluster about this subscription counts. `removed_ms`: the time in it.
 bool queue_copies_admit_report(struct broker_subscription *subscription, struct rt_bytes cluster,
                                int64_t removed_ms);

@@ -42,7 +42,7 @@ struct replication_remote {
     char name[];
 };
 
-static void trouble_set(struct replication_remote *remote, const char *text) {
+static void error_text_set(struct replication_remote *remote, const char *text) {
     if (strcmp(remote->trouble, text) == 0) return;
     snprintf(remote->trouble, sizeof(remote->trouble), "%s", text);
     if (*text)
@@ -74,7 +74,7 @@ static bool is_silenced(const struct replication_remotes *remotes) {
     return remotes->is_silent && !remotes->own.size;
 }
 
-static void on_custody(struct offload_custody_watch *watch) {
+static void on_custody_changed(struct offload_custody_watch *watch) {
     struct replication_remotes *remotes =
         rt_container_of(watch, struct replication_remotes, custody);
     enum offload_custody_state state = offload_custody_state(remotes->topics->storage->offload);
@@ -161,10 +161,10 @@ static void peer_open(struct replication_peer *peer) {
     if (!err) err = client_open(remote->remotes->loop, &options, &peer->client, &why);
     if (!err) {
         peer->data.credentials = client_credentials_of(peer->client);
-        trouble_set(remote, "");
+        error_text_set(remote, "");
         return peer_replace(remote, peer);
     }
-    trouble_set(remote, why.text);
+    error_text_set(remote, why.text);
     peer_free(peer);
 }
 
@@ -176,11 +176,11 @@ static void peer_new(struct replication_remote *remote) {
     remote->peer_count++;
     if (replication_cluster_data_read(rt_buf_bytes(&remote->record), remote->remotes->config,
                                       &peer->arena, &peer->data, &why)) {
-        trouble_set(remote, why.text);
+        error_text_set(remote, why.text);
         return peer_free(peer);
     }
     if (remote->remotes->own.size)
-        replication_cluster_data_log_in(&peer->data, remote->remotes->config, &peer->arena);
+        replication_cluster_data_set_own_auth(&peer->data, remote->remotes->config, &peer->arena);
     peer_open(peer);
 }
 
@@ -200,7 +200,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     }
     if (err == RT_ENOTFOUND) {
         rt_buf_clear(&remote->record);
-        trouble_set(remote, "the cluster is not known here; create it with its URLs");
+        error_text_set(remote, "the cluster is not known here; create it with its URLs");
         return peer_replace(remote, NULL);
     }
     if (err) return rt_timer_retry(&remote->retry, RT_RETRY_LONG);
@@ -236,12 +236,12 @@ static void retry_fire(struct rt_timer *timer) {
 
 // USERS
 
-static void on_tenant(struct replication_tenants *tenants,
-                      const struct replication_tenant *tenant) {
+static void on_tenant_changed(struct replication_tenants *tenants,
+                              const struct replication_tenant *tenant) {
     const struct replication_remotes *remotes =
         rt_container_of(tenants, struct replication_remotes, tenants);
     for (struct replication_remote *remote = remotes->items; remote; remote = remote->hh.next) {
-        const char *objection = replication_tenant_objection(tenant, remote->name);
+        const char *objection = replication_tenant_refusal_reason(tenant, remote->name);
         rt_list_each_safe (node, &remote->users) {
             struct replication_remote_user *user =
                 rt_container_of(node, struct replication_remote_user, link);
@@ -273,7 +273,7 @@ void replication_remote_join(struct replication_remotes *remotes, const char *cl
     rt_list_push_back(&remote->users, &user->link);
     if (!user->tenant_name.size) return;
     user->tenant = replication_tenant_get(&remotes->tenants, user->tenant_name);
-    user->objection = replication_tenant_objection(user->tenant, cluster);
+    user->objection = replication_tenant_refusal_reason(user->tenant, cluster);
 }
 
 void replication_remote_leave(struct replication_remote_user *user) {
@@ -284,7 +284,7 @@ void replication_remote_leave(struct replication_remote_user *user) {
     maybe_free(remotes);
 }
 
-const char *replication_remote_trouble(const struct replication_remote_user *user) {
+const char *replication_remote_stall_reason(const struct replication_remote_user *user) {
     const struct replication_remote *remote = user->remote;
     if (user->objection) return user->objection;
     if (is_silenced(remote->remotes) &&
@@ -301,7 +301,7 @@ bool replication_memory_take(struct replication_remote_user *user, size_t bytes)
     const struct rt_machine *machine = rt_loop_machine(remotes->loop);
     size_t limit = replication_share_limit(machine->budget.limit_bytes, HASH_COUNT(remotes->items),
                                            machine->loop_count);
-    return replication_share_take(&user->remote->share, limit, &user->held_bytes, bytes);
+    return replication_share_reserve(&user->remote->share, limit, &user->held_bytes, bytes);
 }
 
 void replication_memory_set(struct replication_remote_user *user, size_t bytes) {
@@ -314,10 +314,10 @@ struct replication_remotes *replication_remotes_new(struct broker_topics *topics
     struct replication_remotes *remotes = RT_NEW(struct replication_remotes);
     remotes->topics = topics;
     remotes->loop = topics->loop;
-    remotes->tenants = (struct replication_tenants){.topics = topics, .changed = on_tenant};
-    remotes->custody.changed = on_custody;
+    remotes->tenants = (struct replication_tenants){.topics = topics, .changed = on_tenant_changed};
+    remotes->custody.changed = on_custody_changed;
     offload_custody_watch(topics->storage->offload, &remotes->custody);
-    on_custody(&remotes->custody);
+    on_custody_changed(&remotes->custody);
     return remotes;
 }
 

@@ -45,7 +45,7 @@ struct replication_remote_user {
 void replication_remote_join(struct replication_remotes *remotes, const char *cluster,
                              struct replication_remote_user *user);
 void replication_remote_leave(struct replication_remote_user *user);
-// Returns the current client; NULL: there is none, and replication_remote_trouble says why.
+// Returns the current client; NULL: there is none, and replication_remote_stall_reason says why.
 struct replication_peer *replication_peer_hold(struct replication_remote_user *user);
 void replication_peer_drop(struct replication_peer *peer);
 // While memory is scarce: reserves part of the memory that the replicators to this cluster share
@@ -55,7 +55,7 @@ bool replication_memory_take(struct replication_remote_user *user, size_t bytes)
 void replication_memory_set(struct replication_remote_user *user, size_t bytes);  // 0: all is free
 // createTopicToRemoteClusterForReplication
 bool replication_peer_creates_topics(const struct replication_peer *peer);
-const char *replication_remote_trouble(const struct replication_remote_user *user);
+const char *replication_remote_stall_reason(const struct replication_remote_user *user);
 
 // Shared by all topics of a loop. It is freed when the last cluster has no user and no client.
 struct replication_remotes *replication_remotes_new(struct broker_topics *topics);

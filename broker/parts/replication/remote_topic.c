@@ -12,7 +12,7 @@
 #include "broker/topic/properties.h"
 #include "runtime/log.h"
 
-static void end(struct replication_remote_topic *self, const char *why) {
+static void check_end(struct replication_remote_topic *self, const char *why) {
     rt_buf_fini(&self->request.answer);
     rt_arena_fini(&self->arena);
     json_decref(self->identity);
@@ -30,7 +30,7 @@ static void path_print(const struct replication_remote_topic *self, struct rt_bu
     broker_name_encode(self->partitions ? broker_name_base_local(name) : name->local, path);
 }
 
-static void on_answer(struct replication_web_request *request);
+static void on_reply(struct replication_web_request *request);
 
 static json_t *configs_of(const struct replication_remote_topic *self) {
     const struct broker_log_configs configs = broker_topic_log_configs(self->topic);
@@ -102,14 +102,14 @@ static void ask(struct replication_remote_topic *self, enum replication_topic_st
     rt_buf_append(&path, RT_BYTES("", 1));
     body_print(self, &body);
     rt_buf_fini(&self->request.answer);
-    self->request.done = on_answer;
+    self->request.done = on_reply;
     replication_web_request(&self->request, self->topic->loop, self->cluster, methods[step],
                             (const char *)path.data, (const char *)body.data);
     rt_buf_fini(&path);
     rt_buf_fini(&body);
 }
 
-static void refused(struct replication_remote_topic *self) {
+static void refusal_handle(struct replication_remote_topic *self) {
     static const char *const requests[] = {
         [TOPIC_IDENTIFYING] = "identify the topic",  [TOPIC_COMPARING] = "read partitions",
         [TOPIC_CREATING] = "create the topic",       [TOPIC_GROWING] = "add partitions",
@@ -135,15 +135,15 @@ static void refused(struct replication_remote_topic *self) {
     // A refusal about the configs is only logged: replication must not need a further permission
     // just because a client has read the topic by offset.
     if (self->step < TOPIC_READING_CONFIGS || (status != 401 && status != 403))
-        return end(self, self->why);
+        return check_end(self, self->why);
     rt_log_warn("broker",
                 "the other cluster may keep no message for Kafka's clients topic=%s why=%s",
                 self->topic->full, self->why);
-    end(self, NULL);
+    check_end(self, NULL);
 }
 
 static void configs_check(struct replication_remote_topic *self) {
-    if (!self->has_offsets) return end(self, NULL);
+    if (!self->has_offsets) return check_end(self, NULL);
     ask(self, self->has_created ? TOPIC_CONFIGURING : TOPIC_READING_CONFIGS);
 }
 
@@ -154,7 +154,7 @@ static void configs_compare(struct replication_remote_topic *self) {
                             NULL));  // Apache's brokers send no body for no properties
     bool is_marked = broker_log_is_marked(broker_log_json_property, theirs);
     json_decref(theirs);
-    if (is_marked) return end(self, NULL);
+    if (is_marked) return check_end(self, NULL);
     ask(self, TOPIC_CONFIGURING);
 }
 
@@ -166,9 +166,9 @@ static void partitions_compare(struct replication_remote_topic *self) {
     // subscriptions.
     const int64_t partition = self->topic->name.partition;
     if (self->partitions && partition >= self->partitions && partition >= count)
-        return end(self,
-                   "the partition is being added; if that has failed, repeat 'topics "
-                   "update-partitioned-topic'");
+        return check_end(self,
+                         "the partition is being added; if that has failed, repeat 'topics "
+                         "update-partitioned-topic'");
     if (are_alike && count >= self->partitions) return configs_check(self);
     if (are_alike && self->creates) return ask(self, TOPIC_GROWING);
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",
@@ -176,7 +176,7 @@ static void partitions_compare(struct replication_remote_topic *self) {
              are_alike ? "make them equal with 'topics update-partitioned-topic' there"
                        : "stop its producers there and save its messages, then delete it there "
                          "with --force, and it is created as it is here");
-    end(self, self->why);
+    check_end(self, self->why);
 }
 
 // Apache's brokers and earlier releases lack this route. Any other refusal recurs at the next step,
@@ -184,7 +184,7 @@ static void partitions_compare(struct replication_remote_topic *self) {
 static void identities_compare(struct replication_remote_topic *self) {
     const int status = self->request.status;
     json_t *answer = NULL;
-    if (!status || status >= 500) return refused(self);
+    if (!status || status >= 500) return refusal_handle(self);
     if (status == 200)
         RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &answer, NULL));  // as above
     const json_t *theirs = json_object_get(answer, "topic");
@@ -194,16 +194,16 @@ static void identities_compare(struct replication_remote_topic *self) {
     self->knows_identities = theirs != NULL;
     self->existed = json_is_object(theirs);
     json_decref(answer);
-    if (is_deleted) return end(self, "the topic was deleted there for all clusters");
-    if (is_successor) return end(self, "the deleted topic of this name still exists there");
+    if (is_deleted) return check_end(self, "the topic was deleted there for all clusters");
+    if (is_successor) return check_end(self, "the deleted topic of this name still exists there");
     ask(self, TOPIC_COMPARING);
 }
 
-static void on_answer(struct replication_web_request *request) {
+static void on_reply(struct replication_web_request *request) {
     struct replication_remote_topic *self =
         rt_container_of(request, struct replication_remote_topic, request);
     bool is_ok = request->status >= 200 && request->status < 300;
-    if (self->is_cancelled) return end(self, "cancelled");
+    if (self->is_cancelled) return check_end(self, "cancelled");
     if (self->step == TOPIC_IDENTIFYING) return identities_compare(self);
     // A client or a replicator of another partition has created the topic there, perhaps in another
     // form.
@@ -212,16 +212,16 @@ static void on_answer(struct replication_web_request *request) {
         return ask(self, TOPIC_COMPARING);
     }
     if (self->step == TOPIC_COMPARING && request->status == 404) {
-        if (self->existed) return end(self, "the topic has just been deleted there");
+        if (self->existed) return check_end(self, "the topic has just been deleted there");
         if (self->creates) return ask(self, TOPIC_CREATING);
-        return end(self,
-                   "the topic does not exist there, and "
-                   "createTopicToRemoteClusterForReplication is off");
+        return check_end(self,
+                         "the topic does not exist there, and "
+                         "createTopicToRemoteClusterForReplication is off");
     }
-    if (!is_ok) return refused(self);
+    if (!is_ok) return refusal_handle(self);
     if (self->step == TOPIC_COMPARING) return partitions_compare(self);
     if (self->step == TOPIC_READING_CONFIGS) return configs_compare(self);
-    if (self->step == TOPIC_CONFIGURING) return end(self, NULL);
+    if (self->step == TOPIC_CONFIGURING) return check_end(self, NULL);
     self->has_created = self->step == TOPIC_CREATING;
     configs_check(self);
 }
@@ -229,21 +229,21 @@ static void on_answer(struct replication_web_request *request) {
 // THE LOCAL RECORDS: the partitioned topic or else the log, then the last deletion
 
 // Returns false if it has ended the check, after a cancellation or an error.
-static bool record_is_read(struct replication_remote_topic *self, rt_err err) {
+static bool record_result_check(struct replication_remote_topic *self, rt_err err) {
     self->is_asking = false;
     if (self->is_cancelled)
-        end(self, "cancelled");
+        check_end(self, "cancelled");
     else if (err && err != RT_ENOTFOUND)
-        end(self, "the partitions here could not be read");
+        check_end(self, "the partitions here could not be read");
     else
         return true;
     return false;
 }
 
-static void on_deletion(struct meta_record_op *op, rt_err err) {
+static void on_deletion_read(struct meta_record_op *op, rt_err err) {
     struct replication_remote_topic *self =
         rt_container_of(op, struct replication_remote_topic, record);
-    if (!record_is_read(self, err)) return;
+    if (!record_result_check(self, err)) return;
     if (!err) self->deletion = broker_deletion_of_record(op->data);
     ask(self, TOPIC_IDENTIFYING);
 }
@@ -259,24 +259,24 @@ static void deletion_read(struct replication_remote_topic *self, json_t *propert
                            &path);
     self->is_asking = true;
     meta_record_read(topic->topics->storage->context.records, &self->record, rt_buf_bytes(&path),
-                     &self->arena, NULL, on_deletion);
+                     &self->arena, NULL, on_deletion_read);
     rt_buf_fini(&path);
 }
 
-static void on_log(struct meta_record_op *op, rt_err err) {
+static void on_log_read(struct meta_record_op *op, rt_err err) {
     struct replication_remote_topic *self =
         rt_container_of(op, struct replication_remote_topic, record);
-    if (!record_is_read(self, err)) return;
-    if (err) return end(self, "the topic has been deleted");
+    if (!record_result_check(self, err)) return;
+    if (err) return check_end(self, "the topic has been deleted");
     deletion_read(self, broker_topic_own_properties(self->topic));
 }
 
-static void on_partitions(struct meta_record_op *op, rt_err err) {
+static void on_partitions_read(struct meta_record_op *op, rt_err err) {
     struct replication_remote_topic *self =
         rt_container_of(op, struct replication_remote_topic, record);
     const struct broker_name *name = &self->topic->name;
     struct rt_buf path = {0};
-    if (!record_is_read(self, err)) return;
+    if (!record_result_check(self, err)) return;
     if (!err) self->partitions = broker_partitions_read(op->data).count;
     if (broker_topic_is_internal(name) || (name->partition >= 0) != (self->partitions > 0))
         return ask(self, TOPIC_COMPARING);
@@ -285,7 +285,7 @@ static void on_partitions(struct meta_record_op *op, rt_err err) {
     broker_name_managed(name, &path);
     self->is_asking = true;
     meta_record_stat(self->topic->topics->storage->context.records, op, rt_buf_bytes(&path),
-                     on_log);
+                     on_log_read);
     rt_buf_fini(&path);
 }
 
@@ -311,7 +311,7 @@ void replication_remote_topic_check(struct replication_remote_topic *self,
     self->partitions = 0;
     broker_partitions_path(&topic->name, &path);
     meta_record_read(topic->topics->storage->context.records, &self->record, rt_buf_bytes(&path),
-                     &self->arena, NULL, on_partitions);
+                     &self->arena, NULL, on_partitions_read);
     rt_buf_fini(&path);
 }
 

@@ -84,7 +84,7 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
     return true;
 }
 
-static struct sent *sent_of(struct replicated_subscriptions *self, const char *name) {
+static struct sent *sent_get_or_add(struct replicated_subscriptions *self, const char *name) {
     struct sent *sent = NULL;
     size_t size = strlen(name);
     HASH_FIND(hh, self->sent, name, size, sent);
@@ -108,18 +108,18 @@ static void announcements_forget(struct replicated_subscriptions *self) {
 
 // Called when a marker was lost; it may have been a report. The next request for a snapshot shows
 // when the log works again.
-static void marker_note_lost(struct replicated_subscriptions *self) {
+static void marker_loss_record(struct replicated_subscriptions *self) {
     announcements_forget(self);
     self->has_lost_marker = true;
     replicated_subscriptions_snapshot_again(self);
-    replication_positions_note_lost(self->topic);
+    replication_positions_record_lost(self->topic);
 }
 
 static void on_written(struct broker_publish *publish, rt_err err) {
     struct writing *writing = rt_container_of(publish, struct writing, publish);
     struct replicated_subscriptions *self = writing->owner;
     struct broker_topic *topic = self->topic;
-    if (err) marker_note_lost(self);
+    if (err) marker_loss_record(self);
     if (!err && self->has_lost_marker && topic->state == BROKER_TOPIC_READY) {
         self->has_lost_marker = false;
         replication_positions_repeat_lost(topic);
@@ -158,7 +158,7 @@ void replicated_subscriptions_report(struct replicated_subscriptions *self,
     entry_write(self, &bytes);
 }
 
-static struct rt_bytes own_name(const struct replicated_subscriptions *self) {
+static struct rt_bytes own_cluster_name(const struct replicated_subscriptions *self) {
     return rt_bytes_of(self->topic->topics->spaces.cluster);
 }
 
@@ -166,7 +166,7 @@ static struct rt_bytes own_name(const struct replicated_subscriptions *self) {
 
 static void request_write(struct replicated_subscriptions *self) {
     const struct replication_marker marker = {
-        .type = REPLICATION_REQUEST, .id = rt_bytes_of(self->id), .source = own_name(self)};
+        .type = REPLICATION_REQUEST, .id = rt_bytes_of(self->id), .source = own_cluster_name(self)};
     self->answered = 0;
     marker_write(self, &marker, RT_BYTES(NULL, 0));
 }
@@ -256,7 +256,7 @@ static void snapshot_complete(struct replicated_subscriptions *self) {
     self->was_completed = true;
     self->covered = self->covers;
     if (snapshot->is_void) return snapshot_free(snapshot);
-    marker_write(self, &marker, own_name(self));  // for the next owner of the topic
+    marker_write(self, &marker, own_cluster_name(self));  // for the next owner of the topic
     snapshot_keep(self, snapshot);
 }
 
@@ -298,7 +298,7 @@ static void on_request(struct replicated_subscriptions *self,
     struct replication_marker marker = {
         .type = REPLICATION_RESPONSE, .id = request->id, .count = 1};
     marker.positions[0] =
-        (struct replication_position){own_name(self), broker_ledger_list_end(spans)};
+        (struct replication_position){own_cluster_name(self), broker_ledger_list_end(spans)};
     marker.ledger_ms[0] =
         managed_ledger_date_of(self->topic->log, marker.positions[0].position.ledger);
     marker_write(self, &marker, request->source);
@@ -312,7 +312,7 @@ struct creation {
     uint64_t ordinal;
 };
 
-static void position_take(struct broker_subscription *subscription, uint64_t ordinal) {
+static void position_apply(struct broker_subscription *subscription, uint64_t ordinal) {
     replication_hold_release(subscription, ordinal);
     if (!subscription->is_fenced && !subscription->is_mirror &&
         broker_subscription_acks(subscription)->done < ordinal)
@@ -323,10 +323,10 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     struct creation *creation = rt_container_of(wait, struct creation, wait);
     struct broker_topic *topic = wait->topic;
     if (!err && replicated_subscription_mark(wait->subscription)) {
-        sent_of(creation->owner, wait->subscription->name)->is_announced = true;
-        replication_lacks_note_birth(wait->subscription);
+        sent_get_or_add(creation->owner, wait->subscription->name)->is_announced = true;
+        replication_lacks_record_creation(wait->subscription);
     }
-    if (!err) position_take(wait->subscription, creation->ordinal);
+    if (!err) position_apply(wait->subscription, creation->ordinal);
     rt_free(creation);
     broker_topic_drop(topic);
 }
@@ -355,13 +355,13 @@ static void on_update(struct replicated_subscriptions *self,
     struct broker_topic *topic = self->topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     for (size_t i = 0; i < marker->count; i++) {
-        if (!rt_bytes_equal(marker->positions[i].cluster, own_name(self))) continue;
+        if (!rt_bytes_equal(marker->positions[i].cluster, own_cluster_name(self))) continue;
         uint64_t ordinal = marker->is_reported
                                ? 0
                                : replicated_subscriptions_own_ordinal(
                                      self, marker->positions[i].position, marker->ledger_ms[i]);
         struct broker_subscription *subscription = broker_topic_subscription(topic, marker->id);
-        if (subscription) return position_take(subscription, ordinal);
+        if (subscription) return position_apply(subscription, ordinal);
         if (topic->state != BROKER_TOPIC_READY || !broker_subscription_is_valid(marker->id) ||
             broker_subscription_is_reserved(topic->topics, marker->id))
             return;
@@ -375,9 +375,9 @@ static void on_update(struct replicated_subscriptions *self,
     }
 }
 
-void replicated_subscriptions_marker(struct replicated_subscriptions *self, const char *cluster,
-                                     const struct managed_entry *entry,
-                                     const struct broker_entry_facts *facts) {
+void replicated_subscriptions_on_marker(struct replicated_subscriptions *self, const char *cluster,
+                                        const struct managed_entry *entry,
+                                        const struct broker_entry_facts *facts) {
     struct replication_marker marker;
     if (self->config && !self->config->replication.copies_subscriptions) return;
     if (replication_marker_decode(facts->marker, facts->parts.payload, &marker)) {
@@ -423,7 +423,7 @@ void replicated_subscriptions_search(struct replicated_subscriptions *self, uint
 }
 
 static void on_searched(struct snapshot_search *search) {
-    replication_positions_searched(search->topic);
+    replication_positions_on_search_done(search->topic);
 }
 
 // Sends an update with the position before all entries, at which brokers create a missing
@@ -436,7 +436,7 @@ void replicated_subscriptions_announce(struct replicated_subscriptions *self,
     if (!count) return;
     for (size_t i = 0; i < count; i++)
         marker.positions[i] = (struct replication_position){clusters[i], {-1, -1}};
-    sent_of(self, subscription->name)->is_announced = true;
+    sent_get_or_add(self, subscription->name)->is_announced = true;
     marker_write(self, &marker, RT_BYTES(NULL, 0));
 }
 
@@ -447,7 +447,7 @@ void replicated_subscriptions_announce_again(struct replicated_subscriptions *se
 
 // As in Pulsar, only consumers move the replicated position: clearing a backlog or truncating the
 // topic concerns this cluster alone.
-static void consumed_note(struct sent *sent, const struct broker_subscription *subscription) {
+static void consumed_record(struct sent *sent, const struct broker_subscription *subscription) {
     if (subscription->consumer_count || subscription->times.acked != sent->acked_ms)
         sent->consumed = broker_subscription_acks(subscription)->done;
     sent->acked_ms = subscription->times.acked;
@@ -478,9 +478,9 @@ static bool hold_check(struct sent *sent, const struct broker_subscription *subs
 // Tells the other clusters how far the subscription has consumed the topic.
 static void update_send(struct replicated_subscriptions *self,
                         const struct broker_subscription *subscription) {
-    struct sent *sent = sent_of(self, subscription->name);
+    struct sent *sent = sent_get_or_add(self, subscription->name);
     uint64_t done = broker_subscription_acks(subscription)->done;
-    consumed_note(sent, subscription);
+    consumed_record(sent, subscription);
     if (sent->consumed > done) sent->consumed = done;  // it was reset
     const struct snapshot *snapshot = snapshot_of(self, sent->consumed);
     if (snapshot && sent->local < snapshot->local && !hold_check(sent, subscription) &&
@@ -503,7 +503,7 @@ bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
     for (; subscription; subscription = subscription->hh.next) {
         if (!broker_subscription_is_replicated(subscription)) continue;
         has_replicated = true;
-        if (!sent_of(self, subscription->name)->is_announced)
+        if (!sent_get_or_add(self, subscription->name)->is_announced)
             replicated_subscriptions_announce(self, subscription, clusters, count);
         update_send(self, subscription);
     }
@@ -519,9 +519,9 @@ bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
     return has_replicated;
 }
 
-void replicated_subscriptions_published(struct replicated_subscriptions *self,
-                                        const struct broker_publish *publish,
-                                        struct rt_bytes entry) {
+void replicated_subscriptions_on_publish(struct replicated_subscriptions *self,
+                                         const struct broker_publish *publish,
+                                         struct rt_bytes entry) {
     struct broker_entry_facts facts = {0};
     struct replication_marker marker;
     if (publish->producer == &self->producer) return;

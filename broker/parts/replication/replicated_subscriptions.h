@@ -39,9 +39,9 @@ bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
                                    const struct rt_bytes *clusters, size_t count,
                                    bool is_connected);
 // Called when a replicator has read a marker that came from its cluster.
-void replicated_subscriptions_marker(struct replicated_subscriptions *self, const char *cluster,
-                                     const struct managed_entry *entry,
-                                     const struct broker_entry_facts *facts);
+void replicated_subscriptions_on_marker(struct replicated_subscriptions *self, const char *cluster,
+                                        const struct managed_entry *entry,
+                                        const struct broker_entry_facts *facts);
 // Makes `clusters` create the subscription if they lack it.
 void replicated_subscriptions_announce(struct replicated_subscriptions *self,
                                        const struct broker_subscription *subscription,
@@ -53,9 +53,9 @@ void replicated_subscriptions_snapshot_again(struct replicated_subscriptions *se
 // Discards the snapshot whose replies are coming in.
 void replicated_subscriptions_void_snapshot(struct replicated_subscriptions *self);
 // Called when an entry is being published.
-void replicated_subscriptions_published(struct replicated_subscriptions *self,
-                                        const struct broker_publish *publish,
-                                        struct rt_bytes entry);
+void replicated_subscriptions_on_publish(struct replicated_subscriptions *self,
+                                         const struct broker_publish *publish,
+                                         struct rt_bytes entry);
 void replicated_subscriptions_free(struct replicated_subscriptions *self);
 
 // FOR REPORTS

@@ -101,7 +101,7 @@ static const struct broker_config *config_of(const struct broker_topic *topic) {
     return common ? replication_remotes_config(common->remotes) : NULL;
 }
 
-static void policy_of(const struct broker_topic *topic, struct replication_policy *policy) {
+static void policy_read(const struct broker_topic *topic, struct replication_policy *policy) {
     const struct broker_namespaces *spaces = &topic->topics->spaces;
     struct rt_bytes space = broker_name_namespace(&topic->name);
     const struct broker_config *config = config_of(topic);
@@ -161,14 +161,14 @@ bool broker_replication_view(const struct broker_subscription *cursor,
     view->queue = replicator->queue;
     view->has_confirmed = replicator->confirmed.ledger >= 0;
     view->delay_s = broker_replicator_delay_s(replicator);
-    view->trouble = broker_replicator_trouble(replicator);
+    view->trouble = broker_replicator_stall_reason(replicator);
     return true;
 }
 
 // REPLICATED SUBSCRIPTIONS
 
-static void hold_consider(const struct replication *self,
-                          const struct broker_replicator *replicator) {
+static void hold_decide(const struct replication *self,
+                        const struct broker_replicator *replicator) {
     if (replication_hold_decide(replicator->cursor, !broker_replicator_has_additions(replicator)))
         replicated_subscriptions_void_snapshot(self->subscriptions);
 }
@@ -176,8 +176,8 @@ static void hold_consider(const struct replication *self,
 static void on_marker(struct broker_replicator *replicator, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     const struct replication *self = replication_of(replicator->topic);
-    hold_consider(self, replicator);
-    replicated_subscriptions_marker(self->subscriptions, replicator->cluster, entry, facts);
+    hold_decide(self, replicator);
+    replicated_subscriptions_on_marker(self->subscriptions, replicator->cluster, entry, facts);
 }
 
 static bool copies_subscriptions(const struct replication *self) {
@@ -202,12 +202,12 @@ static uint64_t snapshot_ms_of(const struct broker_topic *topic) {
     return config ? config->replication.snapshot_ms : SNAPSHOT_MS;
 }
 
-static void subscriptions_later(struct replication *self) {
+static void snapshot_timer_arm(struct replication *self) {
     if (rt_timer_is_armed(&self->timer) || !copies_subscriptions(self)) return;
     rt_timer_after(&self->timer, snapshot_ms_of(self->part.topic) * RT_NS_PER_MS);
 }
 
-static void subscriptions_fire(struct rt_timer *timer) {
+static void snapshot_fire(struct rt_timer *timer) {
     struct replication *self = rt_container_of(timer, struct replication, timer);
     struct rt_bytes clusters[REPLICATION_POSITIONS_MAX];
     size_t count = clusters_list(self, clusters);
@@ -219,13 +219,13 @@ static void subscriptions_fire(struct rt_timer *timer) {
         // An idle replicator that was never connected is waiting for a queue, and is left alone.
         if (replicator->is_idle && replicator->busy_ns &&
             replication_hold_is_undecided(replicator->cursor))
-            broker_replicator_renew(replicator);
+            broker_replicator_restart(replicator);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
         // A snapshot from before the adoption must not be sent either.
-        if (replicator->state == REPLICATOR_STARTED) hold_consider(self, replicator);
+        if (replicator->state == REPLICATOR_STARTED) hold_decide(self, replicator);
     }
     if (replicated_subscriptions_tick(self->subscriptions, clusters, count, is_connected))
-        subscriptions_later(self);
+        snapshot_timer_arm(self);
 }
 
 static void subscription_announce(struct broker_subscription *subscription) {
@@ -234,7 +234,7 @@ static void subscription_announce(struct broker_subscription *subscription) {
     if (!self || !copies_subscriptions(self)) return;
     size_t count = clusters_list(self, clusters);
     replicated_subscriptions_announce(self->subscriptions, subscription, clusters, count);
-    subscriptions_later(self);
+    snapshot_timer_arm(self);
 }
 
 void broker_subscription_replicate(struct broker_subscription *subscription) {
@@ -255,13 +255,13 @@ void broker_replication_void_snapshot(struct broker_topic *topic) {
 static void subscriptions_announce_later(struct broker_replicator *replicator) {
     struct replication *self = replication_of(replicator->topic);
     replicated_subscriptions_announce_again(self->subscriptions);
-    subscriptions_later(self);
+    snapshot_timer_arm(self);
 }
 
 // The admin API makes a subscription a replicated one right after it has created it.
 static void on_subscription_open(struct broker_subscription *subscription) {
     struct replication *self = replication_of(subscription->topic);
-    if (self) subscriptions_later(self);
+    if (self) snapshot_timer_arm(self);
 }
 
 // Schedules the tick when a consumer gets an entry, since after a load positions move even without
@@ -274,7 +274,7 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
     (void)facts;
     bool is_consumed = topic->settings.replicates && subscription->consumer_count;
     struct replication *self = is_consumed ? replication_of(topic) : NULL;
-    if (self) subscriptions_later(self);
+    if (self) snapshot_timer_arm(self);
     return BROKER_DISPATCH_SEND;
 }
 
@@ -287,8 +287,8 @@ static void on_cursor_reset(struct broker_subscription *cursor) {
     // No earlier snapshot covers what is sent again, since the other cluster stores it at its end.
     struct replication *self = replication_of(cursor->topic);
     replicated_subscriptions_snapshot_again(self->subscriptions);
-    replication_removal_name_again(cursor->topic, broker_subscription_acks(cursor)->done);
-    subscriptions_later(self);
+    replication_removal_report_again(cursor->topic, broker_subscription_acks(cursor)->done);
+    snapshot_timer_arm(self);
 }
 
 static void cursor_open(struct broker_topic *topic, const char *cluster,
@@ -313,7 +313,7 @@ static void cursor_open(struct broker_topic *topic, const char *cluster,
     rt_buf_fini(&name);
 }
 
-static void opening_failed(struct opening *opening, rt_err err) {
+static void open_failure_log(struct opening *opening, rt_err err) {
     if (opening->was_reported) return;
     opening->was_reported = true;
     rt_log_warn("broker", "no cursor for replication topic=%s cluster=%s err=%s why=%s",
@@ -332,7 +332,7 @@ static void opening_end(struct opening *opening) {
 
 // Retries opening the cursor at its original start position, or the messages since then would not
 // be sent.
-static void cursor_again(struct rt_timer *timer) {
+static void cursor_retry_fire(struct rt_timer *timer) {
     struct opening *opening = rt_container_of(timer, struct opening, again);
     struct broker_topic *topic = opening->topic;
     struct rt_buf name = {0};
@@ -344,25 +344,26 @@ static void cursor_again(struct rt_timer *timer) {
 }
 
 // If the topic has changed meanwhile, the cursor is deleted again, or found at the next load.
-static void on_cursor(struct broker_wait *wait, rt_err err) {
+static void on_cursor_opened(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct broker_topic *topic = opening->topic;
-    if (err) opening_failed(opening, err);
+    if (err) open_failure_log(opening, err);
     if (!err && topic->state != BROKER_TOPIC_CLOSING)
-        replication_lacks_note_start(wait->subscription, wait->start);
+        replication_lacks_record_start(wait->subscription, wait->start);
     if (topic->state == BROKER_TOPIC_READY && err) {
-        rt_timer_init(&opening->again, topic->loop, cursor_again, "broker.replication_cursor");
+        rt_timer_init(&opening->again, topic->loop, cursor_retry_fire, "broker.replication_cursor");
         return rt_timer_retry(&opening->again, RT_RETRY_NORMAL);
     }
     if (topic->state == BROKER_TOPIC_READY) {
         replicators_update(topic);
-        subscriptions_later(replication_of(topic));
+        snapshot_timer_arm(replication_of(topic));
     }
     opening_end(opening);
 }
 
 // Makes a stand-in cursor that holds the statistics of a replicator of a non-persistent topic.
-static struct broker_subscription *passing_cursor(struct broker_topic *topic, const char *cluster) {
+static struct broker_subscription *nondurable_cursor_new(struct broker_topic *topic,
+                                                         const char *cluster) {
     struct broker_subscription *made;
     struct rt_buf name = {0};
     rt_buf_print(&name, "%s%s", cursor_prefix, cluster);
@@ -377,10 +378,10 @@ static void replicator_add(struct replication *self, const char *cluster,
                            const struct broker_rate_limit *limit) {
     struct broker_topic *topic = self->part.topic;
     struct broker_subscription *cursor = cursor_find(topic, cluster);
-    if (!cursor && !topic->name.is_persistent) cursor = passing_cursor(topic, cluster);
+    if (!cursor && !topic->name.is_persistent) cursor = nondurable_cursor_new(topic, cluster);
     if (!cursor) {
         broker_topic_hold(topic);
-        return cursor_open(topic, cluster, on_cursor);
+        return cursor_open(topic, cluster, on_cursor_opened);
     }
     struct broker_replicator *replicator =
         broker_replicator_new(topic, common_of(topic->topics)->remotes, cluster);
@@ -392,12 +393,13 @@ static void replicator_add(struct replication *self, const char *cluster,
     replicator->on_marker = on_marker;
     replicator->on_recovery = subscriptions_announce_later;
     rt_list_push_back(&self->replicators, &replicator->link);
-    replication_lacks_note_cursor(cursor);
+    replication_lacks_record_cursor(cursor);
     broker_replicator_begin(replicator, cursor);
     replicated_subscriptions_announce_again(self->subscriptions);
 }
 
-static void list_follow(struct replication *self, const struct replication_policy *policy) {
+static void policy_clusters_apply(struct replication *self,
+                                  const struct replication_policy *policy) {
     const char *local = self->part.topic->topics->spaces.cluster;
     size_t i;
     const json_t *item;
@@ -406,7 +408,7 @@ static void list_follow(struct replication *self, const struct replication_polic
         if (!cluster || !*cluster || strcmp(cluster, local) == 0) continue;
         struct broker_replicator *replicator = replicator_find(self, cluster);
         if (replicator) {
-            broker_replicator_limit(replicator, &policy->rate);
+            broker_replicator_set_limit(replicator, &policy->rate);
             broker_replicator_follow_topic(replicator);
         } else {
             replicator_add(self, cluster, &policy->rate);
@@ -415,7 +417,8 @@ static void list_follow(struct replication *self, const struct replication_polic
 }
 
 // Ends replicators whose cluster is not in the list any more, and deletes their cursors.
-static void removed_end(struct replication *self, const struct replication_policy *policy) {
+static void removed_clusters_end(struct replication *self,
+                                 const struct replication_policy *policy) {
     struct broker_topic *topic = self->part.topic;
     struct broker_subscription *cursor, *next;
     rt_list_each_safe (node, &self->replicators) {
@@ -441,18 +444,17 @@ static void replicators_update(struct broker_topic *topic) {
         self = RT_NEW(struct replication);
         rt_list_init(&self->replicators);
         self->subscriptions = replicated_subscriptions_new(topic, config_of(topic));
-        rt_timer_init(&self->timer, topic->loop, subscriptions_fire,
-                      "broker.replicated_subscriptions");
+        rt_timer_init(&self->timer, topic->loop, snapshot_fire, "broker.replicated_subscriptions");
         broker_part_add(topic, &self->part, &broker_part_replication);
     }
-    policy_of(topic, &policy);
+    policy_read(topic, &policy);
     // These topics have cursors from earlier releases, or from before their queue stayed local.
     const bool is_local_queue = broker_topic_is_queue(topic) && !topic->settings.replicates;
     if (is_shadow(topic) || has_local_halves(topic) || is_local_queue) {
-        removed_end(self, &(struct replication_policy){0});
+        removed_clusters_end(self, &(struct replication_policy){0});
     } else if (replication_policy_is_known(&policy, topic->topics->spaces.cluster)) {
-        removed_end(self, &policy);
-        list_follow(self, &policy);
+        removed_clusters_end(self, &policy);
+        policy_clusters_apply(self, &policy);
     }
     json_decref(policy.clusters);
 }
@@ -477,9 +479,9 @@ static void before_producer_add(struct broker_topic *topic,
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct broker_topic *topic = opening->topic;
-    if (err) opening_failed(opening, err);
+    if (err) open_failure_log(opening, err);
     if (!err && topic->state != BROKER_TOPIC_CLOSING)
-        replication_lacks_note_start(wait->subscription, wait->start);
+        replication_lacks_record_start(wait->subscription, wait->start);
     if (err) broker_topic_fail(topic, err, "a cursor for replication could not be created");
     opening_end(opening);
 }
@@ -505,7 +507,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (!topic->settings.replicates || is_local(topic) || !topic->name.is_persistent) return;
     if (is_shadow(topic)) return;
     managed_ledger_date_new_ledgers(topic->log);
-    policy_of(topic, &policy);
+    policy_read(topic, &policy);
     // Without replicators, cursors would only keep entries from being deleted.
     bool is_known = replication_policy_is_known(&policy, topic->topics->spaces.cluster);
     json_array_foreach(policy.clusters, i, item) {
@@ -548,8 +550,8 @@ static void on_periodic_check(struct broker_part *part) {
     const struct broker_config *config = config_of(part->topic);
     if (!config || !config->replication.idle_s) return;
     rt_list_each (node, &self->replicators)
-        broker_replicator_rest(rt_container_of(node, struct broker_replicator, link),
-                               config->replication.idle_s * RT_NS_PER_S);
+        broker_replicator_stop_if_idle(rt_container_of(node, struct broker_replicator, link),
+                                       config->replication.idle_s * RT_NS_PER_S);
 }
 
 static struct broker_pieces *on_nonpersistent_entry(struct broker_part *part,
@@ -557,7 +559,8 @@ static struct broker_pieces *on_nonpersistent_entry(struct broker_part *part,
                                                     struct rt_slice entry) {
     const struct replication *self = rt_container_of(part, struct replication, part);
     rt_list_each (node, &self->replicators)
-        broker_replicator_pass(rt_container_of(node, struct broker_replicator, link), facts, entry);
+        broker_replicator_forward(rt_container_of(node, struct broker_replicator, link), facts,
+                                  entry);
     return NULL;
 }
 
@@ -565,8 +568,8 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
                                                   struct broker_publish *publish,
                                                   struct rt_bytes entry) {
     struct replication *self = rt_container_of(part, struct replication, part);
-    replicated_subscriptions_published(self->subscriptions, publish, entry);
-    subscriptions_later(self);
+    replicated_subscriptions_on_publish(self->subscriptions, publish, entry);
+    snapshot_timer_arm(self);
     return BROKER_PUBLISH_CONTINUE;
 }
 

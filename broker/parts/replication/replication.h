@@ -53,12 +53,12 @@ void broker_subscription_replicate(struct broker_subscription *subscription);
 void broker_subscription_replicate_again(struct broker_subscription *subscription);
 // Replicates acknowledgements that were made without a consumer. Normally they are replicated only
 // while the subscription has one.
-void broker_subscription_note_consumed(struct broker_subscription *subscription);
+void broker_subscription_record_consumed(struct broker_subscription *subscription);
 // Called when the broker has dropped an entry that no consumer would get; that is not an operator's
 // skip. `done` is the subscription's position before that.
-void replication_note_swept(struct broker_subscription *subscription, uint64_t done);
+void replication_record_swept(struct broker_subscription *subscription, uint64_t done);
 // Called when an entry has failed, and its new count is stored (broker/parts/queues/retries).
-void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal);
+void replication_record_retry(struct broker_subscription *subscription, uint64_t ordinal);
 
 // Called when the replicator of another cluster asks for admission. `last` is its last message that
 // this topic has, and `latest_ms` the latest date of its ledgers. Returns false if it has to wait

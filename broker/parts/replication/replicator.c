@@ -54,7 +54,7 @@ void replicator_entries_drop(struct broker_replicator *self) {
 
 // STOPPING
 
-static void retry_later(struct broker_replicator *self) {
+static void retry_schedule(struct broker_replicator *self) {
     if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
         return rt_timer_retry(&self->timer, RT_RETRY_RARE);
     rt_timer_backoff(&self->timer,
@@ -69,14 +69,14 @@ static void on_stopped(struct rt_task *task) {
     self->peer = NULL;
     self->state = REPLICATOR_WAITING;
     if (self->is_closing) return replicator_maybe_free(self);
-    if (self->standstill.failures) retry_later(self);
+    if (self->standstill.failures) retry_schedule(self);
     topic_drop(self);
     if (!self->standstill.failures) replicator_start(self);
 }
 
 static void stop(struct broker_replicator *self) {
     if (self->state == REPLICATOR_WAITING || self->state == REPLICATOR_STOPPING) return;
-    replicator_unanswered_note(self);
+    replicator_unanswered_record(self);
     bool was_preparing = self->state == REPLICATOR_PREPARING;
     self->state = REPLICATOR_STOPPING;
     self->connected_ms = 0;
@@ -92,7 +92,7 @@ static void stop(struct broker_replicator *self) {
 // STANDSTILLS
 
 // Called when the other cluster stores what it gets. Ends a standstill.
-void replicator_recovered(struct broker_replicator *self) {
+void replicator_end_stall(struct broker_replicator *self) {
     if (replication_standstill_end(&self->standstill) && self->on_recovery) self->on_recovery(self);
 }
 
@@ -102,7 +102,7 @@ void replicator_fail(struct broker_replicator *self, const char *why) {
 }
 
 // Keeps the producer, and looks at the next entry again later.
-void replicator_stand(struct broker_replicator *self, enum replication_side side, const char *why) {
+void replicator_stall(struct broker_replicator *self, enum replication_side side, const char *why) {
     replication_standstill_begin(&self->standstill, side, why);
     rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
 }
@@ -121,9 +121,9 @@ static void timeout_fire(struct rt_timer *timer) {
     const bool is_answered = self->state == REPLICATOR_STARTED && !waits;
     if (self->is_idle || (is_answered && !self->taken.is_storing)) return;
     if (rt_loop_now(self->loop) < end_ns) return rt_timer_at(timer, end_ns);
-    if (is_answered) return replicator_stand(self, REPLICATION_LOCAL, REPLICATOR_UNSTORED);
-    replicator_unanswered_note(self);
-    const char *why = broker_replicator_trouble(self);
+    if (is_answered) return replicator_stall(self, REPLICATION_LOCAL, REPLICATOR_UNSTORED);
+    replicator_unanswered_record(self);
+    const char *why = broker_replicator_stall_reason(self);
     bool has_no_client = self->state == REPLICATOR_WAITING && !self->standstill.failures;
     replication_standstill_begin(&self->standstill,
                                  has_no_client ? REPLICATION_LOCAL : REPLICATION_REMOTE,
@@ -135,13 +135,13 @@ static void timeout_fire(struct rt_timer *timer) {
 static void on_schema(struct replication_schemas *schemas, const char *why) {
     struct broker_replicator *self = rt_container_of(schemas, struct broker_replicator, schemas);
     char text[256];
-    if (!why) return replicator_go_on(self);
+    if (!why) return replicator_continue(self);
     snprintf(text, sizeof(text), "the schema of the next message is not registered there: %s", why);
     replicator_fail(self, text);
 }
 
-static void flush_run(struct rt_flush *flush) {
-    replicator_go_on(rt_container_of(flush, struct broker_replicator, flush));
+static void on_flush(struct rt_flush *flush) {
+    replicator_continue(rt_container_of(flush, struct broker_replicator, flush));
 }
 
 void broker_replicator_wake(struct broker_replicator *self) {
@@ -160,7 +160,7 @@ void broker_replicator_rewind(struct broker_replicator *self) {
     if (self->state == REPLICATOR_STARTED) stop(self);
 }
 
-void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
+void broker_replicator_stop_if_idle(struct broker_replicator *self, uint64_t idle_ns) {
     // The replicator of a queue never rests: the copies learn from their connections whether they
     // can reach each other.
     bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id;
@@ -171,7 +171,7 @@ void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
     stop(self);
 }
 
-void broker_replicator_renew(struct broker_replicator *self) {
+void broker_replicator_restart(struct broker_replicator *self) {
     self->is_idle = false;
     if (self->state != REPLICATOR_WAITING) return stop(self);
     rt_timer_cancel(&self->timer);
@@ -185,7 +185,7 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
     if (self->queue_id == queue_id) return;
     self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->queue_id = queue_id;
-    broker_replicator_renew(self);
+    broker_replicator_restart(self);
 }
 
 // Skips the messages that were consumed before the other cluster had the queue; it gets only those
@@ -205,8 +205,8 @@ static void consumed_skip(const struct broker_replicator *self) {
     }
 }
 
-static enum replicated_queue queue_after(const struct broker_replicator *self,
-                                         client_result result) {
+static enum replicated_queue queue_state_from_open(const struct broker_replicator *self,
+                                                   client_result result) {
     if (!self->queue_id) return REPLICATED_QUEUE_UNREFUSED;
     if (!result && !client_producer_replication_level(self->producer))
         return REPLICATED_QUEUE_UNSUPPORTED;
@@ -221,7 +221,7 @@ static enum replicated_queue queue_after(const struct broker_replicator *self,
 
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
-    self->queue = queue_after(self, result);
+    self->queue = queue_state_from_open(self, result);
     if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
         return replicator_fail(self, "only Geminga 0.4 and later takes the messages of a queue");
     if (result)
@@ -240,7 +240,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     self->is_from_start = self->cursor && self->cursor->cursor &&
                           broker_subscription_acks(self->cursor)->done <=
                               broker_ledger_list_first(managed_ledger_spans(self->topic->log));
-    replicator_go_on(self);
+    replicator_continue(self);
 }
 
 static void on_interrupted(struct client_producer_owner *owner, const char *why) {
@@ -262,19 +262,19 @@ static void on_reopened(struct client_producer_owner *owner) {
     rt_flush_later(self->loop, &self->flush);
 }
 
-static void on_room(struct client_producer_owner *owner) {
-    replicator_go_on(rt_container_of(owner, struct broker_replicator, events));
+static void on_capacity(struct client_producer_owner *owner) {
+    replicator_continue(rt_container_of(owner, struct broker_replicator, events));
 }
 
 // Sets `pair` to the topic's property `key`. Returns 1 if the topic has it, and otherwise 0.
-static size_t stored_add(const struct broker_replicator *self, const char *key,
-                         struct proto_pulsar_property *pair) {
+static size_t stored_property_add(const struct broker_replicator *self, const char *key,
+                                  struct proto_pulsar_property *pair) {
     *pair = (struct proto_pulsar_property){rt_bytes_of(key),
                                            managed_ledger_property(self->topic->log, key)};
     return pair->value.size != 0;
 }
 
-static struct proto_pulsar_property flag_of(const char *key) {
+static struct proto_pulsar_property true_property(const char *key) {
     return (struct proto_pulsar_property){rt_bytes_of(key), RT_BYTES_LITERAL("true")};
 }
 
@@ -290,11 +290,12 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
         replication_log_describe(self->topic, replication_last_offered(self->cursor->cursor), &log);
     struct proto_pulsar_property properties[3];
     size_t count = 0;
-    if (expects_topic) properties[count++] = flag_of(REPLICATION_EXPECTS_TOPIC);
+    if (expects_topic) properties[count++] = true_property(REPLICATION_EXPECTS_TOPIC);
     if (log.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
-    if (self->queue_id) count += stored_add(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
+    if (self->queue_id)
+        count += stored_property_add(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
     const struct client_producer_options options = {.topic = self->topic->full,
                                                     .properties = properties,
                                                     .properties_count = count,
@@ -307,7 +308,7 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
                                                     .send_timeout_ms = RT_NO_TIMEOUT};
     self->events = (struct client_producer_owner){.opened = on_opened,
                                                   .reopened = on_reopened,
-                                                  .has_room = on_room,
+                                                  .has_room = on_capacity,
                                                   .ended = on_ended,
                                                   .interrupted = on_interrupted};
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
@@ -335,7 +336,7 @@ void replicator_start(struct broker_replicator *self) {
     if (self->queue_id) consumed_skip(self);
     replicator_timeout_begin(self);
     self->peer = replication_peer_hold(&self->user);
-    if (!self->peer) return;  // remote_changed follows
+    if (!self->peer) return;  // on_remote_changed follows
     self->holds_topic = true;
     broker_topic_hold(self->topic);
     // Without an HTTP address, and as in Pulsar for a non-persistent topic, the other cluster
@@ -353,10 +354,10 @@ static void timer_fire(struct rt_timer *timer) {
     if (self->state == REPLICATOR_WAITING)
         replicator_start(self);
     else
-        replicator_go_on(self);
+        replicator_continue(self);
 }
 
-static void remote_changed(struct replication_remote_user *user) {
+static void on_remote_changed(struct replication_remote_user *user) {
     struct broker_replicator *self = rt_container_of(user, struct broker_replicator, user);
     self->standstill.failures = 0;
     self->standstill.why[0] = '\0';
@@ -377,12 +378,12 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
     self->cluster = rt_strdup(cluster);
     self->standstill = (struct replication_standstill){
         .topic = topic->full, .cluster = self->cluster, .loop = topic->loop};
-    self->user.changed = remote_changed;
+    self->user.changed = on_remote_changed;
     self->user.tenant_name = topic->name.tenant;
     self->schemas = (struct replication_schemas){.topic = topic, .copied = on_schema};
     rt_list_init(&self->link);
     rt_list_init(&self->sends);
-    rt_flush_init(&self->flush, flush_run, "broker.replicator");
+    rt_flush_init(&self->flush, on_flush, "broker.replicator");
     rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.replicator");
     rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.replicator_patience");
     replication_remote_join(remotes, cluster, &self->user);
@@ -407,7 +408,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
 }
 
 void broker_replicator_close(struct broker_replicator *self) {
-    replicator_unanswered_note(self);
+    replicator_unanswered_record(self);
     self->is_closing = true;
     self->cursor = NULL;
     rt_list_remove(&self->link);
@@ -440,8 +441,8 @@ uint64_t broker_replicator_delay_s(const struct broker_replicator *self) {
     return now_ms > then_ms ? (now_ms - then_ms) / 1000 : 0;
 }
 
-const char *broker_replicator_trouble(const struct broker_replicator *self) {
+const char *broker_replicator_stall_reason(const struct broker_replicator *self) {
     if (self->standstill.why[0]) return self->standstill.why;
     if (self->state == REPLICATOR_STARTED || self->is_idle) return "";
-    return replication_remote_trouble(&self->user);
+    return replication_remote_stall_reason(&self->user);
 }

@@ -117,17 +117,18 @@ void broker_replicator_wake(struct broker_replicator *self);    // there are new
 void broker_replicator_rewind(struct broker_replicator *self);  // its cursor was reset
 // Sets the rate limit. If it is higher, a replicator that waits under the former limit goes on
 // sooner.
-void broker_replicator_limit(struct broker_replicator *self, const struct broker_rate_limit *limit);
+void broker_replicator_set_limit(struct broker_replicator *self,
+                                 const struct broker_rate_limit *limit);
 // Called when the topic may have gained or lost a queue.
 void broker_replicator_follow_topic(struct broker_replicator *self);
 // Replaces the producer at once. Only a new producer can name a queue.
-void broker_replicator_renew(struct broker_replicator *self);
+void broker_replicator_restart(struct broker_replicator *self);
 // Replicates an entry of a non-persistent topic, or drops it if it cannot be sent at once.
-void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
-                            struct rt_slice entry);
+void broker_replicator_forward(struct broker_replicator *self,
+                               const struct broker_entry_facts *facts, struct rt_slice entry);
 // Closes the producer if there was nothing to send for `idle_ns`. The next entry creates another
 // one.
-void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns);
+void broker_replicator_stop_if_idle(struct broker_replicator *self, uint64_t idle_ns);
 // Whether the broker that gets the entries now understands the additions of Geminga 0.4. False
 // unless the state is STARTED. The next producer may reach an older broker, so ask when an entry is
 // sent, not when it is stored.
@@ -136,7 +137,7 @@ static inline bool broker_replicator_has_additions(const struct broker_replicato
 }
 // Age of the oldest entry that is in flight, or was read and waits to be sent; 0: there is none.
 uint64_t broker_replicator_delay_s(const struct broker_replicator *self);
-const char *broker_replicator_trouble(const struct broker_replicator *self);  // "": none
+const char *broker_replicator_stall_reason(const struct broker_replicator *self);  // "": none
 // Stops sending and using the cursor; the replicator frees itself later. Reads under way hold the
 // topic. Closing the producer does not, since it takes long if the other cluster is away.
 void broker_replicator_close(struct broker_replicator *self);

@@ -31,25 +31,25 @@ void replicator_start(struct broker_replicator *self);
 void replicator_maybe_free(struct broker_replicator *self);
 void replicator_memory_release(struct broker_replicator *self);
 void replicator_entries_drop(struct broker_replicator *self);
-void replicator_recovered(struct broker_replicator *self);
+void replicator_end_stall(struct broker_replicator *self);
 void replicator_fail(struct broker_replicator *self, const char *why);
-void replicator_stand(struct broker_replicator *self, enum replication_side side, const char *why);
+void replicator_stall(struct broker_replicator *self, enum replication_side side, const char *why);
 void replicator_timeout_begin(struct broker_replicator *self);
 
 // replicator_send.c Records that the other cluster may have the messages in flight, so skipping and
 // trimming them here is no loss.
-void replicator_unanswered_note(struct broker_replicator *self);
+void replicator_unanswered_record(struct broker_replicator *self);
 void replicator_unanswered_recover(struct broker_replicator *self);  // those of a former owner
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
 // False if the cursor has passed the entry since it was read.
 bool replicator_entry_is_due(const struct broker_replicator *self,
                              const struct managed_entry *entry);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
-bool replicator_has_room(const struct broker_replicator *self);
+bool replicator_has_capacity(const struct broker_replicator *self);
 bool replicator_is_memory_scarce(const struct broker_replicator *self);
 
 // replicator_read.c
 bool replicator_has_backlog(const struct broker_replicator *self);
-void replicator_go_on(struct broker_replicator *self);
+void replicator_continue(struct broker_replicator *self);
 
 #endif

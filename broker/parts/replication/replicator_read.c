@@ -23,7 +23,7 @@ bool replicator_has_backlog(const struct broker_replicator *self) {
 }
 
 // Entries that are lost for good cannot be replicated.
-static void lost_pass(struct broker_replicator *self, uint64_t last) {
+static void lost_entries_skip(struct broker_replicator *self, uint64_t last) {
     uint64_t first = self->read.first;
     if (!managed_ledger_has_dropped(self->topic->log, last))
         rt_log_error("broker", "lost entries are not replicated topic=%s cluster=%s count=%llu",
@@ -38,26 +38,26 @@ static void unreadable_report(struct broker_replicator *self, rt_err err) {
              "the next entries cannot be read here: %s; if they are lost for good, "
              "'topics skip -s pulsar.repl.%s' passes them",
              absence ? managed_absence_text(absence->err) : rt_err_text(err), self->cluster);
-    replicator_stand(self, REPLICATION_LOCAL, why);
+    replicator_stall(self, REPLICATION_LOCAL, why);
 }
 
-static void read_take(struct broker_replicator *self, rt_err err) {
+static void read_result_apply(struct broker_replicator *self, rt_err err) {
     const struct managed_read *read = &self->read;
     if (!err && self->compacted.is_open) {
-        replication_compacted_take(&self->compacted, self->cursor, &self->read);
+        replication_compacted_apply_read(&self->compacted, self->cursor, &self->read);
     } else if (err == RT_ENOTFOUND && read->gone >= read->first) {
-        lost_pass(self, read->gone);
+        lost_entries_skip(self, read->gone);
     } else if (err) {
         return unreadable_report(self, err);
     } else {
         self->next = read->entries[read->count - 1].ordinal + 1;
     }
-    replicator_go_on(self);
+    replicator_continue(self);
 }
 
 // Sets the memory reservation to what was read, since a single entry may exceed the size limit of a
 // read.
-static void memory_taken(struct broker_replicator *self) {
+static void held_memory_update(struct broker_replicator *self) {
     size_t size = 0;
     if (!self->user.held_bytes) return;
     for (size_t i = 0; self->has_entries && i < self->read.count; i++)
@@ -72,14 +72,14 @@ static void on_read(struct managed_read *read, rt_err err) {
     self->has_entries = !err;
     self->read_at = 0;
     if (err) managed_read_fini(read);
-    memory_taken(self);
+    held_memory_update(self);
     if (self->is_stale || self->state != REPLICATOR_STARTED) {
         self->is_stale = false;
         replicator_entries_drop(self);
-        replicator_go_on(self);
+        replicator_continue(self);
         replicator_maybe_free(self);
     } else {
-        read_take(self, err);
+        read_result_apply(self, err);
     }
     broker_topic_drop(topic);
 }
@@ -87,7 +87,7 @@ static void on_read(struct managed_read *read, rt_err err) {
 // Prepares a read of up to `count` entries. Returns false if it has to wait.
 static bool read_prepare(struct broker_replicator *self, uint64_t count) {
     bool is_scarce = replicator_is_memory_scarce(self);
-    if (!replicator_has_room(self) || (self->in_flight && is_scarce)) return false;
+    if (!replicator_has_capacity(self) || (self->in_flight && is_scarce)) return false;
     // The entry may be of any size, so few replicators read at a time while the tenant has no free
     // memory.
     size_t bytes = broker_topic_lacks_memory(self->topic, self->next) ? LARGE_BYTES : SCARCE_BYTES;
@@ -111,7 +111,7 @@ static bool compacted_read_next(struct broker_replicator *self) {
     if (!err) broker_topic_hold(self->topic);
     replicator_memory_release(self);
     if (err == RT_EAGAIN)
-        replicator_stand(self, REPLICATION_LOCAL, "the compacted ledger cannot be opened");
+        replicator_stall(self, REPLICATION_LOCAL, "the compacted ledger cannot be opened");
     if (err != RT_ENOTFOUND || self->in_flight) return true;
     replication_compacted_close(&self->compacted, self->cursor);
     return false;
@@ -123,16 +123,16 @@ static void read_next(struct broker_replicator *self) {
     uint64_t from = self->next > acks->done ? self->next : acks->done + 1;
     self->next = broker_acks_next_open(acks, from);
     uint64_t readable = broker_topic_last_readable(self->topic);  // before an open transaction
-    if (self->next > readable && !self->in_flight) replicator_recovered(self);
+    if (self->next > readable && !self->in_flight) replicator_end_stall(self);
     if (self->next > readable || !read_prepare(self, readable - self->next + 1)) return;
     self->is_reading = true;
     broker_topic_hold(self->topic);
     managed_ledger_read(self->topic->log, &self->read, on_read);
 }
 
-void replicator_go_on(struct broker_replicator *self) {
+void replicator_continue(struct broker_replicator *self) {
     if (self->state != REPLICATOR_STARTED || self->is_reading || !self->cursor) return;
-    if (!self->cursor->cursor) return replicator_recovered(self);  // see broker_replicator_pass
+    if (!self->cursor->cursor) return replicator_end_stall(self);  // see broker_replicator_forward
     bool waits = false;
     while (!waits && self->has_entries && self->read_at < self->read.count) {
         waits = !replicator_entry_handle(self, &self->read.entries[self->read_at]);

@@ -32,7 +32,7 @@ static void unanswered_raise(struct broker_replicator *self, struct proto_ml_pos
     replication_cursor_position_set(cursor, REPLICATION_UNANSWERED_SEND, position);
 }
 
-void replicator_unanswered_note(struct broker_replicator *self) {
+void replicator_unanswered_record(struct broker_replicator *self) {
     const struct replicated_send *last = NULL;
     if (!self->cursor || !self->cursor->cursor) return;
     rt_list_each (node, &self->sends) {
@@ -44,7 +44,7 @@ void replicator_unanswered_note(struct broker_replicator *self) {
 
 // Stores the ledger that is being sent. The send does not wait for the cursor, since a failing
 // cluster should still send what it can.
-static void sending_note(struct broker_replicator *self, int64_t ledger) {
+static void sending_ledger_store(struct broker_replicator *self, int64_t ledger) {
     if (ledger <= self->sending_ledger) return;
     self->sending_ledger = ledger;
     managed_cursor_set_number(self->cursor->cursor, REPLICATION_SENDING_LEDGER, &ledger);
@@ -74,10 +74,10 @@ void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
     if (self->cursor && ordinal) (void)managed_cursor_ack(self->cursor->cursor, ordinal);
 }
 
-static void confirmed(struct broker_replicator *self, const struct replicated_send *sent) {
+static void send_confirm(struct broker_replicator *self, const struct replicated_send *sent) {
     self->progress_ns = rt_loop_now(self->loop);
     if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
-    replicator_recovered(self);
+    replicator_end_stall(self);
     if (sent->position.ledger < 0) return;
     replicator_entry_ack(self, sent->ordinal);
     if (!sent->ordinal && !sent->is_marker && self->cursor && self->state == REPLICATOR_STARTED)
@@ -92,20 +92,20 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
 // Starts a grace period, since more messages have become too old during the write. If they widened
 // the gap, a replicator that lags by the time to live would only store its cursor, and never catch
 // up.
-static void on_taken_stored(struct managed_op *op, rt_err err) {
+static void on_removed_range_stored(struct managed_op *op, rt_err err) {
     struct broker_replicator *self = rt_container_of(op, struct broker_replicator, taken.op);
     self->taken.is_storing = false;
     self->taken.grace_ns = rt_loop_now(self->loop) + GRACE_MS * RT_NS_PER_MS;
     if (err) self->taken.range = (struct broker_taken){0};
     if (self->state != REPLICATOR_STARTED) return replicator_maybe_free(self);
-    if (err) return replicator_stand(self, REPLICATION_LOCAL, REPLICATOR_UNSTORED);
-    replicator_go_on(self);
+    if (err) return replicator_stall(self, REPLICATION_LOCAL, REPLICATOR_UNSTORED);
+    replicator_continue(self);
 }
 
 // Stores the cursor with the taken range. Once the other cluster has a later message, it confirms
 // the taken ones as copies, so after a crash only the stored cursor knows of the gap. Returns false
-// if on_taken_stored follows.
-static bool taken_store(struct broker_replicator *self) {
+// if on_removed_range_stored follows.
+static bool removed_range_store(struct broker_replicator *self) {
     if (self->taken.is_storing) return false;
     const struct broker_taken range = broker_taken_load(self->cursor), stored = self->taken.range;
     if (range.last <= range.before || (stored.before <= range.before && range.last <= stored.last))
@@ -114,13 +114,13 @@ static bool taken_store(struct broker_replicator *self) {
     self->taken.is_storing = true;
     self->taken.grace_ns = UINT64_MAX;
     if (!self->in_flight) replicator_timeout_begin(self);
-    managed_cursor_flush(self->cursor->cursor, &self->taken.op, on_taken_stored);
+    managed_cursor_flush(self->cursor->cursor, &self->taken.op, on_removed_range_stored);
     return false;
 }
 
 // After a reset, the other cluster drops taken messages if it has a later one. Once it stores one
 // as its latest, the rest follows, unless some of it has expired meanwhile.
-static void taken_cut(struct broker_replicator *self, const struct replicated_send *sent) {
+static void removed_range_cut(struct broker_replicator *self, const struct replicated_send *sent) {
     if (!self->cursor || sent->ordinal <= self->last_expired || sent->is_marker) return;
     if (sent->ordinal <= broker_subscription_acks(self->cursor)->done ||
         broker_position_compare(sent->position, self->confirmed) <= 0)
@@ -149,8 +149,8 @@ static void on_sent(struct client_send *send, client_result result, const struct
             "installation here; upgrade Geminga there, or for Apache Pulsar run "
             "'namespaces set-deduplication --disable' there");
     }
-    if (!result && !is_copy) taken_cut(self, &sent);
-    if (!result) return confirmed(self, &sent);
+    if (!result && !is_copy) removed_range_cut(self, &sent);
+    if (!result) return send_confirm(self, &sent);
     if (!is_stored || self->state != REPLICATOR_STARTED) return;
     snprintf(why, sizeof(why), "the other cluster has refused a message: %s",
              client_result_name(result));
@@ -165,8 +165,8 @@ static bool is_throttled(struct broker_replicator *self, bool converts) {
     return wait_ns != 0;
 }
 
-void broker_replicator_limit(struct broker_replicator *self,
-                             const struct broker_rate_limit *limit) {
+void broker_replicator_set_limit(struct broker_replicator *self,
+                                 const struct broker_rate_limit *limit) {
     const uint64_t now_ns = rt_loop_now(self->loop);
     const uint64_t wait_ns = broker_rate_wait(&self->sent, &self->limit, now_ns);
     broker_rate_adapt(&self->sent, &self->limit, limit, now_ns);
@@ -202,14 +202,14 @@ static client_result entry_send(struct broker_replicator *self, const struct man
         return result;
     }
     rt_list_push_back(&self->sends, &sent->link);
-    if (entry->ordinal && !facts->is_marker) sending_note(self, entry->position.ledger);
+    if (entry->ordinal && !facts->is_marker) sending_ledger_store(self, entry->position.ledger);
     self->has_resumed |= !facts->is_marker;
     if (sent->is_new) self->offered = entry->ordinal;
     if (!self->in_flight) replicator_timeout_begin(self);
     self->in_flight++;
     self->in_flight_bytes += sent->stored.bytes + ENTRY_COST;
     self->busy_ns = rt_loop_now(self->loop);
-    broker_dispatch_rate_take(self->topic, &self->sent, &self->limit, 1, entry->payload.size);
+    broker_dispatch_rate_charge(self->topic, &self->sent, &self->limit, 1, entry->payload.size);
     return CLIENT_OK;
 }
 
@@ -224,7 +224,7 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
              (long long)entry->position.ledger, (long long)entry->position.entry,
              client_result_text(result), self->cluster);
     if (result == CLIENT_TOO_BIG || result == CLIENT_INVALID)
-        replicator_stand(self, result == CLIENT_TOO_BIG ? REPLICATION_REMOTE : REPLICATION_LOCAL,
+        replicator_stall(self, result == CLIENT_TOO_BIG ? REPLICATION_REMOTE : REPLICATION_LOCAL,
                          why);
     else
         replicator_fail(self, client_result_text(result));
@@ -239,12 +239,12 @@ static void undecided_report(struct broker_replicator *self, const struct manage
              "entry %lld:%lld is of an open transaction; set transactionCoordinatorEnabled=true, "
              "or 'topics skip -s pulsar.repl.%s -n 1' passes it",
              (long long)entry->position.ledger, (long long)entry->position.entry, self->cluster);
-    replicator_stand(self, REPLICATION_LOCAL, why);
+    replicator_stall(self, REPLICATION_LOCAL, why);
 }
 
 // Returns false if the entry has to be sent again.
-static bool result_take(struct broker_replicator *self, const struct managed_entry *entry,
-                        client_result result) {
+static bool send_result_check(struct broker_replicator *self, const struct managed_entry *entry,
+                              client_result result) {
     if (result && result != CLIENT_QUEUE_FULL) unsendable_report(self, entry, result);
     return !result;  // has_room follows a full queue
 }
@@ -303,7 +303,7 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         return false;
     }
     bool keeps_form = facts.needs_conversion && broker_replicator_has_additions(self);
-    if (!facts.is_marker && !taken_store(self)) return false;
+    if (!facts.is_marker && !removed_range_store(self)) return false;
     if (is_throttled(self, facts.needs_conversion && !keeps_form)) return false;
     const struct client_entry labels = {
         .schema_version = remote,
@@ -312,10 +312,10 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     // Retries with conversion, which compresses a batch that is too large.
     if (result == CLIENT_TOO_BIG && keeps_form)
         result = copy_send(self, entry, facts, labels, false);
-    return result_take(self, entry, result);
+    return send_result_check(self, entry, result);
 }
 
-bool replicator_has_room(const struct broker_replicator *self) {
+bool replicator_has_capacity(const struct broker_replicator *self) {
     return self->in_flight < self->queue_size || self->in_flight_bytes < SMALL_BYTES;
 }
 
@@ -327,8 +327,8 @@ bool replicator_is_memory_scarce(const struct broker_replicator *self) {
 
 // As in Pulsar, messages are lost while the producer is not open or its queue is full, and while a
 // new schema is registered.
-void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
-                            struct rt_slice entry) {
+void broker_replicator_forward(struct broker_replicator *self,
+                               const struct broker_entry_facts *facts, struct rt_slice entry) {
     const struct managed_entry passing = {.payload = entry, .position = {-1, -1}};
     struct rt_bytes schema = {0}, remote = {0};
     if (!replication_entry_is_for(facts->parts.metadata, self->cluster, &schema)) return;
@@ -337,7 +337,7 @@ void broker_replicator_pass(struct broker_replicator *self, const struct broker_
         replicator_start(self);
     }
     bool is_scarce = replicator_is_memory_scarce(self);
-    bool is_full = !replicator_has_room(self) || (self->in_flight && is_scarce);
+    bool is_full = !replicator_has_capacity(self) || (self->in_flight && is_scarce);
     if (self->state != REPLICATOR_STARTED || is_full) {
         self->dropped++;
     } else if (!replication_schemas_find(&self->schemas, schema, &remote)) {

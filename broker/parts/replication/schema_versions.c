@@ -33,7 +33,7 @@ bool replication_schemas_find(const struct replication_schemas *self, struct rt_
     return known != NULL;
 }
 
-static void end(struct schema_copy *copy, const char *why) {
+static void copy_end(struct schema_copy *copy, const char *why) {
     struct replication_schemas *owner = copy->owner;
     struct broker_topic *topic = copy->topic;
     rt_free(copy);
@@ -42,20 +42,21 @@ static void end(struct schema_copy *copy, const char *why) {
     if (topic) broker_topic_drop(topic);
 }
 
-static void version_note(struct schema_copy *copy, struct rt_bytes version) {
+static void version_record(struct schema_copy *copy, struct rt_bytes version) {
     struct replicated_schema *known = rt_alloc_zero(1, sizeof(*known) + version.size);
     known->local = copy->version;
     known->size = version.size;
     if (version.size) memcpy(known->remote, version.data, version.size);
     HASH_ADD(hh, copy->owner->known, local, sizeof(known->local), known);
-    end(copy, NULL);
+    copy_end(copy, NULL);
 }
 
 static void on_registered(struct client_schema_call *call, client_result result, const char *why,
                           struct rt_bytes version) {
     struct schema_copy *copy = rt_container_of(call, struct schema_copy, call);
-    if (result || !copy->owner) return end(copy, why && *why ? why : client_result_text(result));
-    version_note(copy, version);
+    if (result || !copy->owner)
+        return copy_end(copy, why && *why ? why : client_result_text(result));
+    version_record(copy, version);
 }
 
 static void on_read(struct broker_schema_op *op, rt_err err) {
@@ -63,9 +64,9 @@ static void on_read(struct broker_schema_op *op, rt_err err) {
     if (err || !copy->owner) {
         broker_schema_op_fini(op);
         if (err == RT_ENOTFOUND && copy->owner && copy->owner->passes_deleted)
-            return version_note(copy, RT_BYTES(NULL, 0));
-        return end(copy, err == RT_ENOTFOUND ? "the schema of a message was deleted here"
-                                             : "the schema of a message cannot be read here");
+            return version_record(copy, RT_BYTES(NULL, 0));
+        return copy_end(copy, err == RT_ENOTFOUND ? "the schema of a message was deleted here"
+                                                  : "the schema of a message cannot be read here");
     }
     const struct broker_schema *schema = &op->schemas[0];
     struct proto_pulsar_property *properties =

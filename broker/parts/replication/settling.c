@@ -48,7 +48,7 @@ static uint64_t last_sent(const struct broker_topic *topic) {
     return last;
 }
 
-bool replication_has_partners(const struct broker_topic *topic) {
+bool replication_has_peers(const struct broker_topic *topic) {
     return last_sent(topic) != UINT64_MAX;
 }
 
@@ -59,7 +59,7 @@ static void settling_free(struct replication_settling *self) {
     rt_free(self);
 }
 
-static void question_end(struct question *question, bool is_settled) {
+static void query_end(struct question *question, bool is_settled) {
     struct replication_settling *self = question->all;
     struct broker_topic *topic = self->topic;
     self->has_failed |= !is_settled;
@@ -110,7 +110,7 @@ static bool has_sent_all(struct question *self, const json_t *stats) {
            broker_position_compare(sent, self->end) >= 0;
 }
 
-static void on_answer(struct replication_web_request *request) {
+static void on_reply(struct replication_web_request *request) {
     struct question *self = rt_container_of(request, struct question, request);
     json_t *stats = NULL;
     bool is_read = request->status == 200 &&
@@ -121,50 +121,49 @@ static void on_answer(struct replication_web_request *request) {
     rt_buf_fini(&request->answer);
     self->is_asking = false;
     if (is_settled || !is_read || self->has_looked || self->all->has_failed)
-        return question_end(self, is_settled);
+        return query_end(self, is_settled);
     self->has_looked = true;
     rt_timer_after(&self->pause, SECOND_LOOK_MS * RT_NS_PER_MS);
 }
 
-static void ask(struct rt_timer *pause) {
+static void query_fire(struct rt_timer *pause) {
     struct question *self = rt_container_of(pause, struct question, pause);
     const struct broker_topic *topic = self->all->topic;
     struct rt_bytes space = broker_name_namespace(&topic->name);
     struct rt_buf path = {0};
-    if (self->all->has_failed) return question_end(self, false);
+    if (self->all->has_failed) return query_end(self, false);
     rt_buf_print(&path, "/admin/v2/persistent/%.*s/", (int)space.size, (const char *)space.data);
     broker_name_encode(topic->name.local, &path);
     rt_buf_print(&path, "/internalStats");
     rt_buf_append(&path, RT_BYTES("", 1));
     self->is_asking = true;
-    self->request.done = on_answer;
+    self->request.done = on_reply;
     replication_web_request(&self->request, topic->loop, &self->peer->data, "GET",
                             (const char *)path.data, "");
     rt_buf_fini(&path);
 }
 
 // Returns false if the cursor's cluster is away, or has no address for HTTP.
-static bool question_add(struct replication_settling *self,
-                         const struct broker_subscription *cursor) {
+static bool query_add(struct replication_settling *self, const struct broker_subscription *cursor) {
     struct broker_replicator *replicator = broker_replicator_of(cursor);
     struct question *question = &self->questions[self->count];
     if (!replicator || replicator->standstill.why[0]) return false;
     *question = (struct question){.all = self, .peer = replication_peer_hold(&replicator->user)};
     if (!question->peer) return false;
-    rt_timer_init(&question->pause, self->topic->loop, ask, "broker.settling");
+    rt_timer_init(&question->pause, self->topic->loop, query_fire, "broker.settling");
     self->count++;
     return question->peer->data.web_url != NULL;
 }
 
 struct replication_settling *replication_settling_start(struct broker_topic *topic,
                                                         replication_settled_fn *done) {
-    if (!replication_has_partners(topic)) return NULL;
+    if (!replication_has_peers(topic)) return NULL;
     struct replication_settling *self =
         rt_alloc_zero(1, sizeof(*self) + HASH_COUNT(topic->cursors) * sizeof(*self->questions));
     self->topic = topic;
     self->done = done;
     EACH_CURSOR(cursor, topic) {
-        if (!broker_replication_cluster(cursor) || question_add(self, cursor)) continue;
+        if (!broker_replication_cluster(cursor) || query_add(self, cursor)) continue;
         settling_free(self);
         return NULL;
     }

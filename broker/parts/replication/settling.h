@@ -28,6 +28,6 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
                                                         replication_settled_fn *done);
 void replication_settling_cancel(struct replication_settling *self);  // `done` follows soon
 
-bool replication_has_partners(const struct broker_topic *topic);
+bool replication_has_peers(const struct broker_topic *topic);
 
 #endif

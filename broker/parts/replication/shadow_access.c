@@ -53,7 +53,7 @@ static void load_refuse(struct broker_topic *topic) {
     }
 }
 
-static void check(struct access *self);
+static void access_check(struct access *self);
 
 // An error proves nothing: a loaded topic stays, and the check is repeated.
 static void check_end(struct access *self, rt_err err) {
@@ -74,19 +74,19 @@ static void check_end(struct access *self, rt_err err) {
     } else if (topic->state == BROKER_TOPIC_READY && err) {
         rt_timer_retry(&self->retry, RT_RETRY_LONG);
     } else if (self->checks_again) {
-        check(self);
+        access_check(self);
     }
     broker_topic_drop(topic);
 }
 
 // THE RECORDS that grant the permission. Both are watched.
 
-static void on_space(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct access *self = rt_container_of(op, struct access, record);
     const struct broker_authority by = broker_auth_authority(self->auth);
     const struct broker_access_request request = {.action = BROKER_CONSUME, .topic = &self->source};
     json_t *space = NULL;
-    if (!err) err = broker_auth_record(op->data, &space);
+    if (!err) err = broker_auth_record_parse(op->data, &space);
     if (err == RT_ENOTFOUND) err = RT_OK;
     const struct broker_asking asking = {
         .roles = {self->role}, .tenant = self->tenant, .space = space, .access_request = &request};
@@ -96,8 +96,9 @@ static void on_space(struct meta_record_op *op, rt_err err) {
     check_end(self, err == RT_EACCESS ? RT_OK : err);
 }
 
-static void policies_follow(struct access *self, size_t name_size, struct meta_client_watch *watch,
-                            void (*done)(struct meta_record_op *op, rt_err err)) {
+static void policies_read_and_watch(struct access *self, size_t name_size,
+                                    struct meta_client_watch *watch,
+                                    void (*done)(struct meta_record_op *op, rt_err err)) {
     struct rt_buf path = {0};
     rt_buf_print(&path, "/admin/policies/%.*s", (int)name_size,
                  (const char *)self->source.tenant.data);
@@ -106,32 +107,33 @@ static void policies_follow(struct access *self, size_t name_size, struct meta_c
     rt_buf_fini(&path);
 }
 
-static void on_tenant(struct meta_record_op *op, rt_err err) {
+static void on_tenant_read(struct meta_record_op *op, rt_err err) {
     struct access *self = rt_container_of(op, struct access, record);
-    if (!err) err = broker_auth_record(op->data, &self->tenant);
+    if (!err) err = broker_auth_record_parse(op->data, &self->tenant);
     if (self->part.topic->state == BROKER_TOPIC_CLOSING) err = RT_ECANCELED;
     if (err && err != RT_ENOTFOUND) return check_end(self, err);
-    policies_follow(self, self->source.tenant.size + 1 + self->source.space.size,
-                    &self->space_watch, on_space);
+    policies_read_and_watch(self, self->source.tenant.size + 1 + self->source.space.size,
+                            &self->space_watch, on_namespace_read);
 }
 
-static void check(struct access *self) {
+static void access_check(struct access *self) {
     self->checks_again = self->is_checking;
     if (self->is_checking || self->part.topic->state == BROKER_TOPIC_CLOSING) return;
     self->is_checking = true;
     rt_timer_cancel(&self->retry);
     broker_topic_hold(self->part.topic);
-    policies_follow(self, self->source.tenant.size, &self->tenant_watch, on_tenant);
+    policies_read_and_watch(self, self->source.tenant.size, &self->tenant_watch, on_tenant_read);
 }
 
 static void on_tenant_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     (void)event;  // this also happens when the session has ended
-    check(rt_container_of(watch, struct access, tenant_watch));
+    access_check(rt_container_of(watch, struct access, tenant_watch));
 }
 
-static void on_space_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_namespace_changed(struct meta_client_watch *watch,
+                                 const struct proto_zk_event *event) {
     (void)event;
-    check(rt_container_of(watch, struct access, space_watch));
+    access_check(rt_container_of(watch, struct access, space_watch));
 }
 
 static void on_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
@@ -143,17 +145,17 @@ static void on_table_changed(struct broker_tables_watch *watch, enum broker_tabl
             (!key.size || (kind == BROKER_TABLE_USERS
                                ? rt_bytes_equal(key, rt_bytes_of(self->role))
                                : rt_bytes_equal(space, broker_name_namespace(&self->source)))))
-            check(self);
+            access_check(self);
     }
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    check(rt_container_of(timer, struct access, retry));
+    access_check(rt_container_of(timer, struct access, retry));
 }
 
 // LOADING. The role of a partition is in the record of its partitioned topic.
 
-static void on_whole(struct meta_record_op *op, rt_err err) {
+static void on_partitions_read(struct meta_record_op *op, rt_err err) {
     struct access *self = rt_container_of(op, struct access, record);
     json_t *record = NULL;
     if (!err) err = rt_json_parse(op->data, &record, NULL);
@@ -165,13 +167,13 @@ static void on_whole(struct meta_record_op *op, rt_err err) {
     check_end(self, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
-static void whole_read(struct access *self) {
+static void partitions_read(struct access *self) {
     struct rt_buf path = {0};
     self->is_checking = true;
     broker_topic_hold(self->part.topic);
     broker_partitions_path(&self->part.topic->name, &path);
     meta_record_read(records_of(self), &self->record, rt_buf_bytes(&path), &self->arena, NULL,
-                     on_whole);
+                     on_partitions_read);
     rt_buf_fini(&path);
 }
 
@@ -186,16 +188,16 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     self->auth = auth;
     rt_list_push_back(&rt_container_of(common, struct common, common)->accesses, &self->link);
     self->tenant_watch.fired = on_tenant_changed;
-    self->space_watch.fired = on_space_changed;
+    self->space_watch.fired = on_namespace_changed;
     rt_timer_init(&self->retry, topic->loop, retry_fire, "broker.shadow_access");
     broker_part_add(topic, &self->part, &broker_part_shadow_access);
     broker_name_complete(managed_ledger_property(topic->log, BROKER_SHADOW_SOURCE), &self->full);
     if (broker_name_parse(rt_buf_bytes(&self->full), &self->source)) return;  // it is empty
     if (role.size) {
         self->role = rt_strdup(rt_arena_text(&self->arena, role));
-        check(self);
+        access_check(self);
     } else if (topic->name.partition >= 0) {
-        whole_read(self);
+        partitions_read(self);
     }
 }
 

@@ -21,7 +21,7 @@ struct shadow_send {
     uint64_t ordinal;
 };
 
-static void start(struct shadow_replicator *self);
+static void check_start(struct shadow_replicator *self);
 
 // THE END
 
@@ -49,7 +49,7 @@ static void on_stopped(struct rt_task *task) {
     self->peer = NULL;
     self->state = SHADOW_WAITING;
     if (self->is_closing) return maybe_free(self);
-    if (!self->failures) return start(self);
+    if (!self->failures) return check_start(self);
     rt_timer_backoff(&self->timer, RT_RETRY_SHORT, self->failures);
 }
 
@@ -107,7 +107,7 @@ static bool entry_send(struct shadow_replicator *self, const struct managed_entr
     return result != CLIENT_QUEUE_FULL;
 }
 
-static void go_on(struct shadow_replicator *self);
+static void copy_continue(struct shadow_replicator *self);
 
 static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct shadow_replicator *self = rt_container_of(scan, struct shadow_replicator, scan);
@@ -119,36 +119,37 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     if (self->is_stale) entries_drop(self);
     self->is_stale = false;
     if (self->is_closing) return maybe_free(self);
-    if (!rt_timer_is_armed(&self->timer)) go_on(self);
+    if (!rt_timer_is_armed(&self->timer)) copy_continue(self);
 }
 
 static const struct managed_scan_calls scan_calls = {
     .on_done = on_scanned, .keeps_entries = true, .is_shared = true};
 
-static void on_memory(struct rt_account_wait *wait) {
-    go_on(rt_container_of(wait, struct shadow_replicator, memory_wait));
+static void on_memory_available(struct rt_account_wait *wait) {
+    copy_continue(rt_container_of(wait, struct shadow_replicator, memory_wait));
 }
 
-static void go_on(struct shadow_replicator *self) {
+static void copy_continue(struct shadow_replicator *self) {
     uint64_t last = broker_topic_last_readable(self->topic);  // before an open transaction
     if (self->state != SHADOW_STARTED || self->is_reading || self->is_closing) return;
     while (self->has_entries && self->read_at < self->scan.read.count) {
-        if (!entry_send(self, &self->scan.read.entries[self->read_at])) return;  // on_room follows
+        if (!entry_send(self, &self->scan.read.entries[self->read_at]))
+            return;  // on_capacity follows
         self->read_at++;
     }
     entries_drop(self);
     if (self->next > last) return;
     if (broker_topic_lacks_memory(self->topic, self->next))
         return rt_account_await_memory(self->topic->account, self->topic->loop, &self->memory_wait,
-                                       on_memory);
+                                       on_memory_available);
     uint64_t left = last - self->next + 1;
     self->is_reading = true;
     managed_scan_once(&self->scan, self->topic->log, self->next,
                       left < READ_COUNT ? left : READ_COUNT, &scan_calls);
 }
 
-static void flush_run(struct rt_flush *flush) {
-    go_on(rt_container_of(flush, struct shadow_replicator, flush));
+static void on_flush(struct rt_flush *flush) {
+    copy_continue(rt_container_of(flush, struct shadow_replicator, flush));
 }
 
 void shadow_replicator_wake(struct shadow_replicator *self) {
@@ -159,26 +160,26 @@ void shadow_replicator_wake(struct shadow_replicator *self) {
 // STARTING. The last entry is sent once more, because a broker that has just opened the shadow
 // topic may not know it: bookies confirm an entry to readers only with the next one.
 
-static void last_repeat(struct shadow_replicator *self) {
+static void last_entry_resend(struct shadow_replicator *self) {
     uint64_t first = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     if (self->is_reading || self->has_entries) return;  // more entries follow
     self->next = self->done < first ? first : self->done;
-    go_on(self);
+    copy_continue(self);
 }
 
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct shadow_replicator *self = rt_container_of(owner, struct shadow_replicator, events);
     if (result) return fail(self, why && *why ? why : client_result_text(result));
     self->state = SHADOW_STARTED;
-    last_repeat(self);
+    last_entry_resend(self);
 }
 
 static void on_reopened(struct client_producer_owner *owner) {
-    last_repeat(rt_container_of(owner, struct shadow_replicator, events));
+    last_entry_resend(rt_container_of(owner, struct shadow_replicator, events));
 }
 
-static void on_room(struct client_producer_owner *owner) {
-    go_on(rt_container_of(owner, struct shadow_replicator, events));
+static void on_capacity(struct client_producer_owner *owner) {
+    copy_continue(rt_container_of(owner, struct shadow_replicator, events));
 }
 
 static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
@@ -189,7 +190,7 @@ static void on_ended(struct client_producer_owner *owner, client_result result, 
 static void producer_open(struct shadow_replicator *self) {
     struct rt_buf name = {0};
     self->peer = replication_peer_hold(&self->user);
-    if (!self->peer) return;  // client_changed follows
+    if (!self->peer) return;  // on_client_changed follows
     self->state = SHADOW_STARTING;
     rt_buf_print(&name, "pulsar.repl-%s-->%s%c", self->topic->full, self->shadow, 0);
     const struct client_producer_options options = {.topic = self->shadow,
@@ -199,7 +200,7 @@ static void producer_open(struct shadow_replicator *self) {
                                                     .pending_bytes_max = QUEUE_BYTES,
                                                     .send_timeout_ms = RT_NO_TIMEOUT};
     self->events = (struct client_producer_owner){
-        .opened = on_opened, .reopened = on_reopened, .has_room = on_room, .ended = on_ended};
+        .opened = on_opened, .reopened = on_reopened, .has_room = on_capacity, .ended = on_ended};
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
     rt_buf_fini(&name);
 }
@@ -219,7 +220,7 @@ static void check_end(struct shadow_replicator *self, rt_err err, struct rt_byte
     rt_timer_backoff(&self->timer, RT_RETRY_SHORT, self->failures);
 }
 
-static void on_whole(struct meta_record_op *op, rt_err err) {
+static void on_partitions_read(struct meta_record_op *op, rt_err err) {
     struct shadow_replicator *self = rt_container_of(op, struct shadow_replicator, record);
     struct rt_buf source = {0};
     if (!err) broker_partitions_source(op->data, self->topic->name.partition, &source);
@@ -245,35 +246,35 @@ static void record_read(struct shadow_replicator *self, bool is_whole,
 }
 
 // Pulsar's brokers name the source of a partition only in the record of the partitioned topic.
-static void on_log(struct meta_record_op *op, rt_err err) {
+static void on_log_read(struct meta_record_op *op, rt_err err) {
     struct shadow_replicator *self = rt_container_of(op, struct shadow_replicator, record);
     struct rt_bytes source = {0};
     if (!err) err = shadow_source_of_log(op->data, &self->arena, &source);
     if (!err && !source.size && self->topic->name.partition >= 0 && !self->is_closing)
-        return record_read(self, true, on_whole);
+        return record_read(self, true, on_partitions_read);
     check_end(self, err, source);
 }
 
-static void start(struct shadow_replicator *self) {
+static void check_start(struct shadow_replicator *self) {
     if (self->state != SHADOW_WAITING || self->is_closing || self->is_checking) return;
     self->is_checking = true;
-    record_read(self, false, on_log);
+    record_read(self, false, on_log_read);
 }
 
 static void timer_fire(struct rt_timer *timer) {
     struct shadow_replicator *self = rt_container_of(timer, struct shadow_replicator, timer);
     if (self->state == SHADOW_WAITING)
-        start(self);
+        check_start(self);
     else
-        go_on(self);
+        copy_continue(self);
 }
 
-static void client_changed(struct replication_remote_user *user) {
+static void on_client_changed(struct replication_remote_user *user) {
     struct shadow_replicator *self = rt_container_of(user, struct shadow_replicator, user);
     self->failures = 0;
     if (self->state != SHADOW_WAITING) return stop(self);
     rt_timer_cancel(&self->timer);
-    start(self);
+    check_start(self);
 }
 
 struct shadow_replicator *shadow_replicator_new(struct broker_topic *topic,
@@ -284,13 +285,13 @@ struct shadow_replicator *shadow_replicator_new(struct broker_topic *topic,
     self->shadow = rt_alloc_zero(1, shadow.size + 1);
     memcpy(self->shadow, shadow.data, shadow.size);
     self->done = broker_ledger_list_last(managed_ledger_spans(topic->log));
-    self->user.changed = client_changed;
+    self->user.changed = on_client_changed;
     rt_list_init(&self->link);
-    rt_flush_init(&self->flush, flush_run, "broker.shadow");
+    rt_flush_init(&self->flush, on_flush, "broker.shadow");
     rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.shadow");
     broker_topic_hold(topic);
     replication_remote_join(remotes, topic->topics->spaces.cluster, &self->user);
-    start(self);
+    check_start(self);
     return self;
 }
 

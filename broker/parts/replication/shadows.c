@@ -81,7 +81,7 @@ static void replicator_add(struct shadows *self, const json_t *item) {
     rt_buf_fini(&name);
 }
 
-static void list_follow(struct shadows *self, const json_t *list) {
+static void shadow_list_apply(struct shadows *self, const json_t *list) {
     size_t i;
     const json_t *item;
     rt_list_each_safe (node, &self->replicators) {
@@ -107,7 +107,7 @@ static void on_settings_change(struct broker_topic *topic) {
     }
     if (topic->overrides && rt_json_parse(rt_buf_bytes(topic->overrides), &policies, NULL))
         return;  // a damaged record says nothing about shadow topics
-    list_follow(shadows_of(part), json_object_get(policies, "shadowTopics"));
+    shadow_list_apply(shadows_of(part), json_object_get(policies, "shadowTopics"));
     json_decref(policies);
 }
 

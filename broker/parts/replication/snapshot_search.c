@@ -4,7 +4,7 @@
 
 enum { READ_COUNT = 100, RANGE_MAX = 100000 };
 
-static void part_read(struct snapshot_search *self, uint64_t last);
+static void range_read(struct snapshot_search *self, uint64_t last);
 
 static void entry_check(struct managed_scan *scan, const struct managed_entry *entry) {
     struct snapshot_search *self = rt_container_of(scan, struct snapshot_search, scan);
@@ -22,13 +22,13 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct snapshot_search *self = rt_container_of(scan, struct snapshot_search, scan);
     bool goes_on = !err && self->topic->state == BROKER_TOPIC_READY;
     if (goes_on && !self->has_found && self->first > self->after + 1)
-        return part_read(self, self->first - 1);
+        return range_read(self, self->first - 1);
     self->is_running = false;
     self->ended(self);
     broker_topic_drop(self->topic);
 }
 
-static void part_read(struct snapshot_search *self, uint64_t last) {
+static void range_read(struct snapshot_search *self, uint64_t last) {
     static const struct managed_scan_calls calls = {
         .on_entry = entry_check, .on_gap = managed_gap_refuse, .on_done = on_scanned};
     self->first = last - self->after > READ_COUNT ? last - READ_COUNT + 1 : self->after + 1;
@@ -46,5 +46,5 @@ void snapshot_search_begin(struct snapshot_search *self, struct broker_topic *to
     self->is_running = true;
     self->has_found = false;
     broker_topic_hold(topic);
-    part_read(self, last);
+    range_read(self, last);
 }

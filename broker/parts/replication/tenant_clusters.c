@@ -83,8 +83,8 @@ const struct replication_tenant *replication_tenant_get(struct replication_tenan
     return tenant;
 }
 
-const char *replication_tenant_objection(const struct replication_tenant *tenant,
-                                         const char *cluster) {
+const char *replication_tenant_refusal_reason(const struct replication_tenant *tenant,
+                                              const char *cluster) {
     if (!tenant->is_known) return "the record of the tenant is being read";
     if (replication_tenant_allows(rt_buf_bytes(&tenant->record), cluster)) return NULL;
     return "the tenant may not use this cluster; allow it with 'tenants update', or take it off "

@@ -21,8 +21,8 @@ struct replication_tenants {
 const struct replication_tenant *replication_tenant_get(struct replication_tenants *self,
                                                         struct rt_bytes name);
 // Returns why nothing may be sent to the cluster, or NULL.
-const char *replication_tenant_objection(const struct replication_tenant *tenant,
-                                         const char *cluster);
+const char *replication_tenant_refusal_reason(const struct replication_tenant *tenant,
+                                              const char *cluster);
 void replication_tenants_close(struct replication_tenants *self);
 
 #endif

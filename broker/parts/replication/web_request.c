@@ -10,7 +10,7 @@ static void on_ended(struct rt_task *task) {
     self->done(self);
 }
 
-static void finish(struct replication_web_request *self) {
+static void request_end(struct replication_web_request *self) {
     rt_free(self->url);
     rt_free(self->body);
     rt_task_init(&self->ending, on_ended, "broker.replication_web");
@@ -29,7 +29,7 @@ static void on_response(struct rt_http_client *client, rt_err err) {
         rt_buf_append(&self->answer, rt_buf_bytes(&client->response.body));
     }
     rt_http_response_fini(&client->response);
-    finish(self);
+    request_end(self);
 }
 
 static void on_credentials(struct client_credentials_request *credentials, rt_err err) {
@@ -37,7 +37,7 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
         rt_container_of(credentials, struct replication_web_request, credentials);
     struct rt_buf headers = {0};
     self->lacks_token = err != RT_OK;
-    if (err) return finish(self);
+    if (err) return request_end(self);
     client_credentials_print_header(credentials, &headers);
     rt_buf_print(&headers, "Content-Type: application/json\r\n%c", 0);
     const struct rt_http_client_request sent = {.method = self->method,
@@ -58,7 +58,7 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
 }
 
 void replication_web_request_cancel(struct replication_web_request *request) {
-    if (client_credentials_cancel(&request->credentials)) return finish(request);
+    if (client_credentials_cancel(&request->credentials)) return request_end(request);
     if (request->is_sent) rt_http_client_cancel(&request->client);
 }
 

@@ -6,7 +6,7 @@
 
 static const char cursor_name[] = "__pending_ack_state";
 
-static void close_go_on(struct broker_ack_log *self);
+static void close_continue(struct broker_ack_log *self);
 
 // Reports a failure to the owner, or else logs it and retries opening the log later.
 static void fail(struct broker_ack_log *self, rt_err err, const char *why) {
@@ -19,14 +19,14 @@ static void fail(struct broker_ack_log *self, rt_err err, const char *why) {
 }
 
 // Called when an operation has ended. Returns false if the log is being closed.
-static bool goes_on(struct broker_ack_log *self) {
+static bool op_end_is_open(struct broker_ack_log *self) {
     self->is_busy = false;
     if (self->state != BROKER_ACK_LOG_CLOSED) return true;
-    close_go_on(self);
+    close_continue(self);
     return false;
 }
 
-static void opened(struct broker_ack_log *self, enum broker_ack_log_state state) {
+static void open_complete(struct broker_ack_log *self, enum broker_ack_log_state state) {
     self->state = state;
     self->failures = 0;
     self->recovered_ms = broker_stats_now_ms(self->topic->topics);
@@ -35,7 +35,7 @@ static void opened(struct broker_ack_log *self, enum broker_ack_log_state state)
 
 // REPLAY
 
-static void damaged(struct broker_ack_log *self, uint64_t ordinal, rt_err err) {
+static void damage_report(struct broker_ack_log *self, uint64_t ordinal, rt_err err) {
     if (!self->has_damage)
         rt_log_error(
             "broker",
@@ -53,12 +53,12 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     if (broker_acks_has(managed_cursor_acks(self->cursor), entry->ordinal)) return;
     while (!(err = broker_ack_records_next(&records, &self->arena, &record)))
         self->events->record(self, &record);
-    if (err != RT_ENOTFOUND) damaged(self, entry->ordinal, err);
+    if (err != RT_ENOTFOUND) damage_report(self, entry->ordinal, err);
     rt_arena_clear(&self->arena);
 }
 
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
-    damaged(rt_container_of(scan, struct broker_ack_log, scan), gap.first, gap.cause);
+    damage_report(rt_container_of(scan, struct broker_ack_log, scan), gap.first, gap.cause);
     return true;
 }
 
@@ -69,9 +69,9 @@ static bool is_canceled(struct managed_scan *scan) {
 static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct broker_ack_log *self = rt_container_of(scan, struct broker_ack_log, scan);
     self->next = scan->next;
-    if (!goes_on(self)) return;
+    if (!op_end_is_open(self)) return;
     if (err) return fail(self, err, "its records cannot be read");
-    opened(self, BROKER_ACK_LOG_READY);
+    open_complete(self, BROKER_ACK_LOG_READY);
 }
 
 static void replay(struct broker_ack_log *self) {
@@ -83,10 +83,10 @@ static void replay(struct broker_ack_log *self) {
 
 // OPENING
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct broker_ack_log *self = rt_container_of(open, struct broker_ack_log, cursor_open);
     self->cursor = err ? NULL : open->cursor;
-    if (!goes_on(self)) return;
+    if (!op_end_is_open(self)) return;
     if (err) return fail(self, err, open->why.text);
     self->next = managed_cursor_acks(self->cursor)->done + 1;
     replay(self);
@@ -97,7 +97,7 @@ static void open_cursor(struct broker_ack_log *self) {
     managed_cursor_options_init(&options);
     options.creates = true;
     self->is_busy = true;
-    managed_cursor_open(self->log, &self->cursor_open, cursor_name, &options, on_cursor);
+    managed_cursor_open(self->log, &self->cursor_open, cursor_name, &options, on_cursor_opened);
 }
 
 // Returns the topic that has claimed the log. Empty if the log's name is not ambiguous, or no topic
@@ -112,7 +112,7 @@ static bool is_foreign(const struct broker_ack_log *self) {
 
 static void on_claimed(struct managed_op *op, rt_err err) {
     struct broker_ack_log *self = rt_container_of(op, struct broker_ack_log, op);
-    if (!goes_on(self)) return;
+    if (!op_end_is_open(self)) return;
     if (err) return fail(self, err, "its topic cannot be stored");
     open_cursor(self);
 }
@@ -120,10 +120,10 @@ static void on_claimed(struct managed_op *op, rt_err err) {
 static void on_foreign_closed(struct rt_task *task) {
     struct broker_ack_log *self = rt_container_of(task, struct broker_ack_log, closing);
     self->log = self->writer.ledger = NULL;
-    if (goes_on(self)) fail(self, RT_EEXIST, "another topic has claimed it meanwhile");
+    if (op_end_is_open(self)) fail(self, RT_EEXIST, "another topic has claimed it meanwhile");
 }
 
-static void claim(struct broker_ack_log *self) {
+static void log_claim(struct broker_ack_log *self) {
     if (is_foreign(self)) {
         self->is_busy = true;
         rt_task_init(&self->closing, on_foreign_closed, "broker.ack_log");
@@ -137,13 +137,13 @@ static void claim(struct broker_ack_log *self) {
                                 self->topic->name.local, on_claimed);
 }
 
-static void on_log(struct managed_open *open, rt_err err) {
+static void on_log_opened(struct managed_open *open, rt_err err) {
     struct broker_ack_log *self = rt_container_of(open, struct broker_ack_log, open);
     self->log = self->writer.ledger = err ? NULL : open->ledger;
-    if (!goes_on(self)) return;
-    if (err == RT_ENOTFOUND && !self->creates) return opened(self, BROKER_ACK_LOG_NONE);
+    if (!op_end_is_open(self)) return;
+    if (err == RT_ENOTFOUND && !self->creates) return open_complete(self, BROKER_ACK_LOG_NONE);
     if (err) return fail(self, err, open->why.text);
-    claim(self);
+    log_claim(self);
 }
 
 // Another broker owns the log, so it has the topic, too.
@@ -163,9 +163,9 @@ static void name_set(struct broker_ack_log *self) {
 static void on_found(struct broker_ack_log_search *search, rt_err err) {
     struct broker_ack_log *self = rt_container_of(search, struct broker_ack_log, search);
     struct managed_options options = self->topic->topics->options;
-    if (!goes_on(self)) return;
+    if (!op_end_is_open(self)) return;
     if (err) return fail(self, err, "its record cannot be read");
-    if (!search->exists && !self->creates) return opened(self, BROKER_ACK_LOG_NONE);
+    if (!search->exists && !self->creates) return open_complete(self, BROKER_ACK_LOG_NONE);
     name_set(self);
     options.recipe = broker_topic_ledger_recipe(self->topic);
     options.creates = self->creates;
@@ -173,7 +173,7 @@ static void on_found(struct broker_ack_log_search *search, rt_err err) {
     options.retention_ms = options.retention_bytes = 0;
     self->is_busy = true;
     managed_ledger_open(&self->topic->topics->storage->context, &self->open,
-                        (const char *)self->name.data, &options, on_log);
+                        (const char *)self->name.data, &options, on_log_opened);
 }
 
 static void open_log(struct broker_ack_log *self) {
@@ -185,7 +185,7 @@ static void open_log(struct broker_ack_log *self) {
 static void retry_fire(struct rt_timer *timer) {
     struct broker_ack_log *self = rt_container_of(timer, struct broker_ack_log, retry);
     if (!self->log) return open_log(self);
-    if (!self->cursor) return claim(self);
+    if (!self->cursor) return log_claim(self);
     replay(self);
 }
 
@@ -229,7 +229,7 @@ static void on_trimmed(struct managed_op *op, rt_err err) {
     struct broker_ack_log *self = rt_container_of(op, struct broker_ack_log, trim);
     (void)err;  // the next trim deletes them
     self->is_trimming = false;
-    if (self->state == BROKER_ACK_LOG_CLOSED) close_go_on(self);
+    if (self->state == BROKER_ACK_LOG_CLOSED) close_continue(self);
 }
 
 void broker_ack_log_trim(struct broker_ack_log *self, uint64_t upto) {
@@ -246,7 +246,7 @@ static void on_cursor_closed(struct rt_task *task) {
     struct broker_ack_log *self = rt_container_of(task, struct broker_ack_log, closing);
     self->cursor = NULL;
     self->is_busy = false;
-    close_go_on(self);
+    close_continue(self);
 }
 
 static void on_deleted(struct managed_op *op, rt_err err) {
@@ -257,17 +257,17 @@ static void on_deleted(struct managed_op *op, rt_err err) {
                     (const char *)self->name.data, rt_err_name(err));
     self->deletion_err = err;
     self->deletes = self->is_busy = false;
-    close_go_on(self);
+    close_continue(self);
 }
 
 static void on_log_closed(struct rt_task *task) {
     struct broker_ack_log *self = rt_container_of(task, struct broker_ack_log, closing);
     self->log = NULL;
     self->is_busy = false;
-    close_go_on(self);
+    close_continue(self);
 }
 
-static void close_go_on(struct broker_ack_log *self) {
+static void close_continue(struct broker_ack_log *self) {
     if (self->is_busy || self->is_trimming) return;
     self->is_busy = true;
     rt_task_init(&self->closing, self->cursor ? on_cursor_closed : on_log_closed, "broker.ack_log");
@@ -288,5 +288,5 @@ void broker_ack_log_close(struct broker_ack_log *self, bool deletes) {
     self->state = BROKER_ACK_LOG_CLOSED;
     self->deletes = deletes;
     managed_record_writer_close(&self->writer);
-    close_go_on(self);
+    close_continue(self);
 }

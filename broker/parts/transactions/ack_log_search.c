@@ -68,13 +68,13 @@ static void search_end(struct broker_ack_log_search *self, rt_err err) {
     self->done(self, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
-static void on_separate(struct meta_record_op *op, rt_err err) {
+static void on_separate_log_read(struct meta_record_op *op, rt_err err) {
     struct broker_ack_log_search *self = rt_container_of(op, struct broker_ack_log_search, op);
     if (!err) self->exists = self->is_separate = true;
     search_end(self, err);
 }
 
-static void on_shared(struct meta_record_op *op, rt_err err) {
+static void on_shared_log_read(struct meta_record_op *op, rt_err err) {
     struct broker_ack_log_search *self = rt_container_of(op, struct broker_ack_log_search, op);
     self->exists = !err;
     if ((err && err != RT_ENOTFOUND) ||
@@ -86,11 +86,11 @@ static void on_shared(struct meta_record_op *op, rt_err err) {
     self->has_unclaimed = self->exists && !claim.size && self->avoids_unclaimed;
     self->is_separate = claim.size || self->has_unclaimed;
     if (self->is_separate) self->exists = false;
-    record_read(self, true, on_separate);
+    record_read(self, true, on_separate_log_read);
 }
 
 void broker_ack_log_search(struct broker_ack_log_search *search) {
     search->exists = search->is_separate = search->has_unclaimed = false;
     search->arena = (struct rt_arena){0};
-    record_read(search, false, on_shared);
+    record_read(search, false, on_shared_log_read);
 }

@@ -4,10 +4,10 @@
 
 enum { STEP_RECORDS = 500 };
 
-static void discard(struct broker_ack_trimming *self);
+static void discard_start(struct broker_ack_trimming *self);
 
-static void flush(struct broker_ack_trimming *self, struct managed_cursor *cursor,
-                  managed_op_done_fn *done) {
+static void cursor_flush(struct broker_ack_trimming *self, struct managed_cursor *cursor,
+                         managed_op_done_fn *done) {
     self->is_flushing = true;
     broker_topic_hold(self->log->topic);
     managed_cursor_flush(cursor, &self->flush, done);
@@ -23,7 +23,7 @@ static void flush_end(struct managed_op *op, rt_err err,
         self->idle(self);
     } else if (self->log->state == BROKER_ACK_LOG_READY) {
         next(self, err);
-        discard(self);
+        discard_start(self);
     }
     broker_topic_drop(topic);
 }
@@ -47,22 +47,23 @@ static void on_discarded(struct managed_op *op, rt_err err) {
 static void records_discard(struct broker_ack_trimming *self, rt_err err) {
     if (err) return discarding_end(self, err);
     broker_ack_log_trim(self->log, self->discards);
-    flush(self, self->log->cursor, on_discarded);
+    cursor_flush(self, self->log->cursor, on_discarded);
 }
 
 static void on_reset_stored(struct managed_op *op, rt_err err) {
     flush_end(op, err, records_discard);
 }
 
-static void discard(struct broker_ack_trimming *self) {
+static void discard_start(struct broker_ack_trimming *self) {
     struct managed_cursor *cursor = self->reset;
     if (!cursor || self->is_flushing) return;
     self->reset = NULL;
     self->discards = self->discards_next;
-    flush(self, cursor, on_reset_stored);
+    cursor_flush(self, cursor, on_reset_stored);
 }
 
-void broker_ack_trimming_all(struct broker_ack_trimming *self, struct managed_cursor *cursor) {
+void broker_ack_trimming_discard_all(struct broker_ack_trimming *self,
+                                     struct managed_cursor *cursor) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->log->log);
     self->discards_next = broker_ledger_list_last(spans);
     if (!self->discards_next) return self->discarded(self, RT_OK);
@@ -73,7 +74,7 @@ void broker_ack_trimming_all(struct broker_ack_trimming *self, struct managed_cu
     managed_cursor_set_position_properties(cursor, numbers, count);
     self->count = 0;
     self->reset = cursor;
-    discard(self);
+    discard_start(self);
 }
 
 // TRIMMING STEP BY STEP
@@ -104,5 +105,5 @@ void broker_ack_trimming_update(struct broker_ack_trimming *self, struct managed
     self->steps[self->count++].record = self->logged;
     if (self->is_flushing || self->steps[0].entry > managed_cursor_acks(cursor)->done) return;
     self->flushed = managed_cursor_acks(cursor)->done;
-    flush(self, cursor, on_flushed);
+    cursor_flush(self, cursor, on_flushed);
 }

@@ -11,7 +11,8 @@ enum { BROKER_ACK_STEPS_MAX = 64 };
 
 struct broker_ack_trimming {
     struct broker_ack_log *log;
-    // Called when broker_ack_trimming_all has ended. After an error the records may still count.
+    // Called when broker_ack_trimming_discard_all has ended. After an error the records may still
+    // count.
     void (*discarded)(struct broker_ack_trimming *self, rt_err err);
     uint64_t highest;  // ordinal in the topic of the last entry that a record names
     uint64_t logged;   // ordinal of the last record
@@ -33,7 +34,8 @@ void broker_ack_trimming_end(struct broker_ack_trimming *self,
                              void (*idle)(struct broker_ack_trimming *self));
 // Called when the cursor was reset, so that no record may count any more. Stores the cursor, then
 // stores that the records are discarded, then calls `discarded`, perhaps at once.
-void broker_ack_trimming_all(struct broker_ack_trimming *self, struct managed_cursor *cursor);
+void broker_ack_trimming_discard_all(struct broker_ack_trimming *self,
+                                     struct managed_cursor *cursor);
 // Called when the members before `steps` have changed. `cursor` is that of the subscription.
 void broker_ack_trimming_update(struct broker_ack_trimming *self, struct managed_cursor *cursor);
 

@@ -7,7 +7,7 @@ struct broker_txn_buffer *broker_txn_buffer_new(void) {
     return self;
 }
 
-static void forget(struct broker_txn_buffer *self, struct broker_txn *txn) {
+static void txn_forget(struct broker_txn_buffer *self, struct broker_txn *txn) {
     rt_list_remove(&txn->link);
     HASH_DEL(self->items, txn);
     rt_free(txn);
@@ -15,7 +15,7 @@ static void forget(struct broker_txn_buffer *self, struct broker_txn *txn) {
 
 void broker_txn_buffer_free(struct broker_txn_buffer *self) {
     struct broker_txn *txn, *next;
-    HASH_ITER (hh, self->items, txn, next) forget(self, txn);
+    HASH_ITER (hh, self->items, txn, next) txn_forget(self, txn);
     broker_txn_watermarks_free(&self->watermarks);
     broker_txn_watermarks_free(&self->highest_committed);
     broker_txn_watermarks_free(&self->highest_forgotten);
@@ -34,7 +34,8 @@ struct broker_txn *broker_txn_find(const struct broker_txn_buffer *self,
     return txn;
 }
 
-struct broker_txn *broker_txn_add(struct broker_txn_buffer *self, const struct broker_txn_id *id) {
+struct broker_txn *broker_txn_get_or_add(struct broker_txn_buffer *self,
+                                         const struct broker_txn_id *id) {
     struct broker_txn *txn = broker_txn_find(self, id);
     if (txn) return txn;
     txn = RT_NEW(struct broker_txn);
@@ -44,7 +45,8 @@ struct broker_txn *broker_txn_add(struct broker_txn_buffer *self, const struct b
     return txn;
 }
 
-void broker_txn_message(struct broker_txn_buffer *self, struct broker_txn *txn, uint64_t ordinal) {
+void broker_txn_record_message(struct broker_txn_buffer *self, struct broker_txn *txn,
+                               uint64_t ordinal) {
     if (txn->first || txn->state == BROKER_TXN_ABORTED) return;
     txn->first = ordinal;
     txn->age = (struct broker_txn_age){.since_ns = rt_loop_now(self->part.topic->loop)};
@@ -52,8 +54,8 @@ void broker_txn_message(struct broker_txn_buffer *self, struct broker_txn *txn, 
     rt_list_push_back(&self->open, &txn->link);
 }
 
-void broker_txn_ended(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
-                      uint64_t ordinal) {
+void broker_txn_record_end(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
+                           uint64_t ordinal) {
     if (commits)
         broker_txn_watermark_raise(&self->highest_committed, txn->id.most, (int64_t)txn->id.least);
     broker_txn_outcome_found(self, &txn->id);
@@ -85,10 +87,10 @@ void broker_txn_maybe_forget(struct broker_txn_buffer *self, struct broker_txn *
         is_old = is_past || broker_txn_is_over(self->watermarks, &txn->id);
     if (txn->state == BROKER_TXN_COMMITTED && is_past)
         broker_txn_watermark_raise(&self->highest_forgotten, txn->id.most, (int64_t)txn->id.least);
-    if (txn->state == BROKER_TXN_OPEN || is_old) forget(self, txn);
+    if (txn->state == BROKER_TXN_OPEN || is_old) txn_forget(self, txn);
 }
 
-void broker_txn_buffer_trimmed(struct broker_txn_buffer *self) {
+void broker_txn_buffer_on_trimmed(struct broker_txn_buffer *self) {
     struct broker_txn *txn, *next;
     uint64_t trimmed = broker_ledger_list_first(managed_ledger_spans(self->part.topic->log));
     HASH_ITER (hh, self->items, txn, next) broker_txn_maybe_forget(self, txn);

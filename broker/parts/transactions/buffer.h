@@ -118,18 +118,20 @@ void broker_txn_buffer_free(struct broker_txn_buffer *self);
 struct broker_txn *broker_txn_find(const struct broker_txn_buffer *self,
                                    const struct broker_txn_id *id);
 // Adds an open transaction if it is not known.
-struct broker_txn *broker_txn_add(struct broker_txn_buffer *self, const struct broker_txn_id *id);
+struct broker_txn *broker_txn_get_or_add(struct broker_txn_buffer *self,
+                                         const struct broker_txn_id *id);
 // Forgets the transaction if nothing depends on it.
 void broker_txn_maybe_forget(struct broker_txn_buffer *self, struct broker_txn *txn);
 // Called when a message of the transaction was stored.
-void broker_txn_message(struct broker_txn_buffer *self, struct broker_txn *txn, uint64_t ordinal);
+void broker_txn_record_message(struct broker_txn_buffer *self, struct broker_txn *txn,
+                               uint64_t ordinal);
 // Called when a marker was stored.
-void broker_txn_ended(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
-                      uint64_t ordinal);
+void broker_txn_record_end(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
+                           uint64_t ordinal);
 // Updates up to where readers may read.
 void broker_txn_buffer_update(struct broker_txn_buffer *self);
 // Forgets transactions whose markers were trimmed.
-void broker_txn_buffer_trimmed(struct broker_txn_buffer *self);
+void broker_txn_buffer_on_trimmed(struct broker_txn_buffer *self);
 
 // Whether the coordinator has forgotten the transaction, so that it has ended everywhere.
 bool broker_txn_is_over(const struct broker_txn_watermark *marks, const struct broker_txn_id *id);
@@ -144,7 +146,7 @@ void broker_txn_preparation_init(struct broker_txn_buffer *self);
 void broker_txn_buffer_advance(struct broker_txn_buffer *self);
 // Reads the former snapshot, because a reader has to know which old transactions were aborted.
 // Returns false if it was read before, or there can be none; the log has the same information.
-bool broker_txn_buffer_search(struct broker_txn_buffer *self);
+bool broker_txn_buffer_seek_snapshot(struct broker_txn_buffer *self);
 // Called when the topic closes. Stops waiting for the topic with snapshots.
 void broker_txn_preparation_end(struct broker_txn_buffer *self);
 // Returns false if the topic never had transactions on this kind of broker.

@@ -31,14 +31,14 @@ static struct broker_txn_end *end_of(struct rt_list *node) {
 
 static void abort_forgotten(struct broker_txn_buffer *self);
 
-static void stored(struct broker_txn_marker *marker, uint64_t ordinal, rt_err err) {
+static void marker_complete(struct broker_txn_marker *marker, uint64_t ordinal, rt_err err) {
     struct broker_txn_buffer *self = marker->buffer;
     struct broker_topic *topic = self->part.topic;
     bool commits = marker->commits;
     marker->txn->marker = NULL;
     if (!err) {
-        if (marker->txn->first) managed_ledger_tie(topic->log, marker->txn->first, ordinal);
-        broker_txn_ended(self, marker->txn, marker->commits, ordinal);
+        if (marker->txn->first) managed_ledger_link_chunks(topic->log, marker->txn->first, ordinal);
+        broker_txn_record_end(self, marker->txn, marker->commits, ordinal);
         broker_txn_buffer_update(self);
         broker_topic_wake(topic);
     }
@@ -59,30 +59,30 @@ static void on_added(struct managed_add *add, rt_err err) {
     struct broker_txn_marker *marker = rt_container_of(add, struct broker_txn_marker, add);
     if (!err)
         broker_offsets_marker_stored(marker->buffer->part.topic, marker->end_offset, add->ordinal);
-    stored(marker, add->ordinal, err);
+    marker_complete(marker, add->ordinal, err);
 }
 
 // A TERMINATED TOPIC takes no marker. The outcome is stored in its record.
 
-static void on_noted(struct managed_op *op, rt_err err) {
+static void on_record_stored(struct managed_op *op, rt_err err) {
     struct broker_txn_marker *marker = rt_container_of(op, struct broker_txn_marker, op);
     const struct broker_topic *topic = marker->buffer->part.topic;
-    stored(marker, broker_ledger_list_last(managed_ledger_spans(topic->log)), err);
+    marker_complete(marker, broker_ledger_list_last(managed_ledger_spans(topic->log)), err);
 }
 
-static void outcome_note(struct broker_txn_marker *marker) {
+static void outcome_store(struct broker_txn_marker *marker) {
     struct managed_ledger *log = marker->buffer->part.topic->log;
     snprintf(marker->key, sizeof(marker->key), "%s%" PRIu64 ":%" PRIu64, BROKER_TXN_OUTCOME_KEY,
              marker->txn->id.most, marker->txn->id.least);
     managed_ledger_set_property(
         log, &marker->op, rt_bytes_of(marker->key),
-        marker->commits ? RT_BYTES_LITERAL("commit") : RT_BYTES_LITERAL("abort"), on_noted);
+        marker->commits ? RT_BYTES_LITERAL("commit") : RT_BYTES_LITERAL("abort"), on_record_stored);
 }
 
 // Checks that this broker still owns a terminated or shadow topic, by rewriting its record
 // unchanged, which fails for a former owner. Without messages there is no outcome to store.
 static void ownership_check(struct broker_txn_marker *marker) {
-    managed_ledger_rewrite(marker->buffer->part.topic->log, &marker->op, on_noted);
+    managed_ledger_rewrite(marker->buffer->part.topic->log, &marker->op, on_record_stored);
 }
 
 static rt_err marker_store(struct broker_txn_marker *marker) {
@@ -101,7 +101,7 @@ static rt_err marker_store(struct broker_txn_marker *marker) {
     rt_err err = managed_ledger_append(topic->log, &marker->add, entry, on_added);
     rt_slice_drop(&entry);
     if (err != RT_ECLOSED || !managed_ledger_is_terminated(topic->log)) return err;
-    outcome_note(marker);
+    outcome_store(marker);
     return RT_OK;
 }
 
@@ -156,8 +156,8 @@ static bool needs_marker(const struct broker_txn_buffer *self, const struct brok
     return commits && !broker_name_is_own_log(&self->part.topic->name);
 }
 
-static void handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
-    struct broker_txn *txn = broker_txn_add(self, &end->id);
+static void end_handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
+    struct broker_txn *txn = broker_txn_get_or_add(self, &end->id);
     if (end->low_watermark >= 0)
         broker_txn_watermark_raise(&self->watermarks, end->id.most, end->low_watermark);
     if (txn->marker) return rt_list_push_back(&txn->marker->ends, &end->link);
@@ -175,14 +175,14 @@ static void handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
 void broker_txn_buffer_end(struct broker_txn_buffer *self, struct broker_txn_end *end) {
     bool is_first = self->next && !self->known_from;  // replay
     if (is_first || !self->is_known) return rt_list_push_back(&self->waiting, &end->link);
-    handle(self, end);
+    end_handle(self, end);
 }
 
 void broker_txn_ends_resume(struct broker_txn_buffer *self) {
     struct rt_list waiting;
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &self->waiting);
-    while (!rt_list_is_empty(&waiting)) handle(self, end_of(rt_list_pop_front(&waiting)));
+    while (!rt_list_is_empty(&waiting)) end_handle(self, end_of(rt_list_pop_front(&waiting)));
 }
 
 void broker_txn_ends_fail(struct broker_txn_buffer *self) {

@@ -10,16 +10,16 @@ static uint64_t word_of(const uint64_t *words, size_t count, size_t i) {
 }
 
 // Returns the number of messages, as far as the bits show it.
-static uint32_t size_of(const uint64_t *words, size_t count) {
+static uint32_t bit_length(const uint64_t *words, size_t count) {
     while (count && !words[count - 1]) count--;
     return count ? (uint32_t)(count * 64) - (uint32_t)__builtin_clzll(words[count - 1]) : 0;
 }
 
 // Returns whether `a` and `b` acknowledge a common message of a batch. `messages` is the size of
 // the batch, or 0 if that is not known.
-static bool overlap(const uint64_t *a, size_t a_count, const uint64_t *b, size_t b_count,
-                    uint32_t messages) {
-    uint32_t a_size = size_of(a, a_count), b_size = size_of(b, b_count);
+static bool acks_overlap(const uint64_t *a, size_t a_count, const uint64_t *b, size_t b_count,
+                         uint32_t messages) {
+    uint32_t a_size = bit_length(a, a_count), b_size = bit_length(b, b_count);
     if (!messages) messages = a_size > b_size ? a_size : b_size;
     for (size_t i = 0; i * 64 < messages && i < a_count && i < b_count; i++) {
         uint64_t left = messages - i * 64;
@@ -49,8 +49,8 @@ struct broker_acking_txn *broker_held_acks_find(const struct broker_held_acks *s
     return txn;
 }
 
-static struct broker_acking_txn *txn_get(struct broker_held_acks *self,
-                                         const struct broker_txn_id *id) {
+static struct broker_acking_txn *txn_get_or_add(struct broker_held_acks *self,
+                                                const struct broker_txn_id *id) {
     struct broker_acking_txn *txn = broker_held_acks_find(self, id);
     if (txn) return txn;
     txn = RT_NEW(struct broker_acking_txn);
@@ -104,13 +104,13 @@ static bool conflicts(const struct broker_held_acks *self, const struct broker_a
     const struct broker_batch_acks *batch = broker_acks_batch(acks, request->ordinal);
     if (!request->ordinal || broker_acks_has(acks, request->ordinal)) return true;
     if (!request->word_count) return entry != NULL;
-    if (batch && overlap(request->words, request->word_count, batch->words, batch->word_count,
-                         request->messages))
+    if (batch && acks_overlap(request->words, request->word_count, batch->words, batch->word_count,
+                              request->messages))
         return true;
     for (const struct broker_held_ack *ack = entry ? entry->acks : NULL; ack; ack = ack->other) {
         if (!ack->word_count ||
-            overlap(request->words, request->word_count, ack->words, ack->word_count,
-                    request->messages ? request->messages : ack->messages))
+            acks_overlap(request->words, request->word_count, ack->words, ack->word_count,
+                         request->messages ? request->messages : ack->messages))
             return true;
     }
     return false;
@@ -132,7 +132,8 @@ static void ack_hold(struct broker_held_acks *self, struct broker_acking_txn *tx
 }
 
 // Forgets the `count` newest acknowledgements, and the transaction if it has no others.
-static void undo(struct broker_held_acks *self, struct broker_acking_txn *txn, size_t count) {
+static void last_acks_undo(struct broker_held_acks *self, struct broker_acking_txn *txn,
+                           size_t count) {
     while (count--) {
         struct broker_held_ack *ack = txn->acks;
         txn->acks = ack->next;
@@ -144,10 +145,10 @@ static void undo(struct broker_held_acks *self, struct broker_acking_txn *txn, s
 bool broker_held_acks_add(struct broker_held_acks *self, const struct broker_acks *acks,
                           const struct broker_txn_id *id, const struct broker_ack_request *requests,
                           size_t count) {
-    struct broker_acking_txn *txn = txn_get(self, id);
+    struct broker_acking_txn *txn = txn_get_or_add(self, id);
     for (size_t i = 0; i < count; i++) {
         if (conflicts(self, acks, &requests[i])) {
-            undo(self, txn, i);
+            last_acks_undo(self, txn, i);
             return false;
         }
         ack_hold(self, txn, &requests[i]);
@@ -173,7 +174,7 @@ bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broke
     if (request->ordinal <= acks->done || (self->cumulative && self->cumulative != txn))
         return false;
     if (txn && txn->upto && !is_farther(request, txn->upto)) return false;
-    txn = txn_get(self, id);
+    txn = txn_get_or_add(self, id);
     rt_free(txn->upto);
     txn->upto = ack_new(request);
     self->cumulative = txn;
@@ -183,13 +184,13 @@ bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broke
 // DELIVERY
 
 // Removes the messages that `ack` has acknowledged.
-static void take_away(struct broker_batch_acks *left, const struct broker_held_ack *ack) {
+static void ack_subtract(struct broker_batch_acks *left, const struct broker_held_ack *ack) {
     for (size_t i = 0; i < left->word_count; i++)
         left->words[i] &= word_of(ack->words, ack->word_count, i);
 }
 
-bool broker_held_acks_hold(struct broker_held_acks *self, uint64_t ordinal,
-                           const struct broker_batch_acks **left) {
+bool broker_held_acks_cover_entry(struct broker_held_acks *self, uint64_t ordinal,
+                                  const struct broker_batch_acks **left) {
     const struct broker_held_ack *upto = self->cumulative ? self->cumulative->upto : NULL;
     const struct broker_held_entry *entry = entry_find(self, ordinal);
     const struct broker_held_ack *acks = entry ? entry->acks : NULL, *ack;
@@ -210,8 +211,8 @@ bool broker_held_acks_hold(struct broker_held_acks *self, uint64_t ordinal,
     self->left->word_count = count;
     for (size_t i = 0; i < count; i++)
         self->left->words[i] = stored ? word_of(stored->words, stored->word_count, i) : UINT64_MAX;
-    if (upto) take_away(self->left, upto);
-    for (ack = acks; ack; ack = ack->other) take_away(self->left, ack);
+    if (upto) ack_subtract(self->left, upto);
+    for (ack = acks; ack; ack = ack->other) ack_subtract(self->left, ack);
     *left = self->left;
     for (size_t i = 0; i < count; i++) {
         if (self->left->words[i]) return false;

@@ -41,7 +41,7 @@ struct broker_held_acks {
     struct broker_held_entry *entries;  // uthash by ordinal
     // The one transaction that has a cumulative acknowledgement; NULL: none.
     struct broker_acking_txn *cumulative;
-    struct broker_batch_acks *left;  // result of the latest broker_held_acks_hold
+    struct broker_batch_acks *left;  // result of the latest broker_held_acks_cover_entry
 };
 
 void broker_held_acks_fini(struct broker_held_acks *self);
@@ -70,7 +70,7 @@ void broker_held_acks_drop(struct broker_held_acks *self, struct broker_acking_t
 // Returns whether the whole entry is held. The caller sets *left to the messages of the batch that
 // have no acknowledgement outside of transactions, or to NULL for all. If some are held, *left is
 // replaced by the other messages, which are valid until the next call.
-bool broker_held_acks_hold(struct broker_held_acks *self, uint64_t ordinal,
-                           const struct broker_batch_acks **left);
+bool broker_held_acks_cover_entry(struct broker_held_acks *self, uint64_t ordinal,
+                                  const struct broker_batch_acks **left);
 
 #endif

@@ -36,8 +36,8 @@ static bool is_due(const struct broker_txn_age *age, uint64_t now_ns) {
            waited_ns >= INTERVAL_MAX_MS * RT_NS_PER_MS;
 }
 
-bool broker_txn_inquire_now(const struct broker_topic *topic, const char *subscription,
-                            const struct broker_txn_id *id) {
+bool broker_txn_inquiry_send(const struct broker_topic *topic, const char *subscription,
+                             const struct broker_txn_id *id) {
     struct broker_common *common = broker_common_of(topic->topics, &inquirer_kind);
     if (!common) return false;
     rt_container_of(common, struct inquirer, common)
@@ -45,10 +45,10 @@ bool broker_txn_inquire_now(const struct broker_topic *topic, const char *subscr
     return true;
 }
 
-void broker_txn_inquire(const struct broker_topic *topic, const char *subscription,
-                        const struct broker_txn_id *id, struct broker_txn_age *age) {
+void broker_txn_inquire_if_due(const struct broker_topic *topic, const char *subscription,
+                               const struct broker_txn_id *id, struct broker_txn_age *age) {
     uint64_t now_ns = rt_loop_now(topic->loop);
     if (!age->since_ns) age->since_ns = now_ns;
-    if (is_due(age, now_ns) && broker_txn_inquire_now(topic, subscription, id))
+    if (is_due(age, now_ns) && broker_txn_inquiry_send(topic, subscription, id))
         age->asked_ns = now_ns;
 }

@@ -39,10 +39,10 @@ void broker_txn_inquiry_arm(const struct broker_topic *topic, struct rt_timer *t
 void broker_txn_confirm_open(struct broker_topics *topics, const char *name,
                              const struct broker_txn_id *id);
 // Asks about the transaction at once. Returns false if no coordinator can be asked.
-bool broker_txn_inquire_now(const struct broker_topic *topic, const char *subscription,
-                            const struct broker_txn_id *id);
+bool broker_txn_inquiry_send(const struct broker_topic *topic, const char *subscription,
+                             const struct broker_txn_id *id);
 // Asks about the transaction if that is due.
-void broker_txn_inquire(const struct broker_topic *topic, const char *subscription,
-                        const struct broker_txn_id *id, struct broker_txn_age *age);
+void broker_txn_inquire_if_due(const struct broker_topic *topic, const char *subscription,
+                               const struct broker_txn_id *id, struct broker_txn_age *age);
 
 #endif

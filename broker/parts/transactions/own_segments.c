@@ -27,8 +27,8 @@ static struct broker_own_segment *find(const struct broker_own_segments *self,
     return segment;
 }
 
-static struct broker_own_segment *add(struct broker_own_segments *self,
-                                      struct broker_txn_digest digest) {
+static struct broker_own_segment *segment_add(struct broker_own_segments *self,
+                                              struct broker_txn_digest digest) {
     struct broker_own_segment *segment = find(self, digest);
     if (segment) return segment;
     segment = RT_NEW(struct broker_own_segment);
@@ -80,11 +80,11 @@ static bool key_read(struct rt_bytes key, struct rt_bytes topic, struct broker_t
            rt_hex_read_lower(digits + HALF_DIGITS, HALF_DIGITS, &digest->low);
 }
 
-void broker_own_segments_take(struct broker_own_segments *self, struct rt_bytes topic,
-                              struct rt_bytes key, struct rt_bytes value) {
+void broker_own_segments_add_record(struct broker_own_segments *self, struct rt_bytes topic,
+                                    struct rt_bytes key, struct rt_bytes value) {
     struct broker_txn_digest digest;
     if (!key_read(key, topic, &digest)) return;
-    struct broker_own_segment *segment = add(self, digest);
+    struct broker_own_segment *segment = segment_add(self, digest);
     if (!value.size) return forget(self, segment);
     const struct broker_txn_digest actual = digest_of(value);
     segment->is_stored = actual.high == digest.high && actual.low == digest.low;
@@ -132,7 +132,7 @@ bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *r
 // Returns the number of transactions in the first segment; 0: they do not fill one. The ids decide
 // where segments end, so that later segments stay the same when the first transactions are trimmed,
 // and every owner of the topic finds the same ones.
-static size_t cut(const struct broker_txn_snapshot *rest, size_t count_max) {
+static size_t segment_cut(const struct broker_txn_snapshot *rest, size_t count_max) {
     const uint64_t golden = UINT64_C(0x9e3779b97f4a7c15);
     for (size_t i = 0; i < rest->count; i++) {
         const struct broker_txn_id *id = &rest->aborted[i].id;
@@ -150,7 +150,7 @@ static struct broker_txn_digest segment_plan(struct broker_own_segments *self,
         .topic = RT_BYTES_LITERAL(""), .last_readable = {-1, -1}, aborted, count};
     struct rt_buf record = {0};
     broker_txn_snapshot_encode(&part, &record);
-    struct broker_own_segment *segment = add(self, digest_of(rt_buf_bytes(&record)));
+    struct broker_own_segment *segment = segment_add(self, digest_of(rt_buf_bytes(&record)));
     if (!segment->is_stored && !segment->is_named)
         rt_buf_append(&segment->record, rt_buf_bytes(&record));
     segment->is_named = true;
@@ -160,7 +160,7 @@ static struct broker_txn_digest segment_plan(struct broker_own_segments *self,
 
 static size_t segments_count(struct broker_txn_snapshot rest, size_t count_max) {
     size_t segments = 0;
-    for (size_t count; (count = cut(&rest, count_max)); segments++) {
+    for (size_t count; (count = segment_cut(&rest, count_max)); segments++) {
         rest.aborted += count;
         rest.count -= count;
     }
@@ -180,7 +180,7 @@ bool broker_own_segments_plan(struct broker_own_segments *self,
     if (head.count * sizeof(*head.digests) > size_max / 2) return false;  // its write fails
     struct broker_txn_digest *digests = rt_alloc_zero(head.count + 1, sizeof(*digests));
     for (size_t i = 0; i < head.count; i++) {
-        size_t count = cut(&head.rest, count_max);
+        size_t count = segment_cut(&head.rest, count_max);
         digests[i] = segment_plan(self, head.rest.aborted, count);
         head.rest.aborted += count;
         head.rest.count -= count;
@@ -213,7 +213,7 @@ bool broker_own_segments_next(struct broker_own_segments *self, struct rt_bytes 
     return true;
 }
 
-bool broker_own_segments_written(struct broker_own_segments *self) {
+bool broker_own_segments_on_written(struct broker_own_segments *self) {
     struct broker_own_segment *segment = self->writing;
     self->writing = NULL;
     if (!segment) {

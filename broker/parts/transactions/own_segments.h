@@ -26,8 +26,8 @@ void broker_own_segments_fini(struct broker_own_segments *self);
 
 // Takes a message, unless it is no segment of this topic. An empty value means that the segment was
 // deleted.
-void broker_own_segments_take(struct broker_own_segments *self, struct rt_bytes topic,
-                              struct rt_bytes key, struct rt_bytes value);
+void broker_own_segments_add_record(struct broker_own_segments *self, struct rt_bytes topic,
+                                    struct rt_bytes key, struct rt_bytes value);
 // Replaces a head by the whole snapshot if all its segments were taken. Returns false if one is
 // missing. Any other record stays as it is.
 bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *record);
@@ -44,6 +44,6 @@ bool broker_own_segments_next(struct broker_own_segments *self, struct rt_bytes 
                               struct rt_buf *key, struct rt_bytes *record);
 // Called when the write from broker_own_segments_next has succeeded. Returns true if it was the
 // snapshot or its head. After a failure the next call must make a new plan.
-bool broker_own_segments_written(struct broker_own_segments *self);
+bool broker_own_segments_on_written(struct broker_own_segments *self);
 
 #endif

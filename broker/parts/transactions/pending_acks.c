@@ -71,27 +71,27 @@ static const struct broker_ledger_list *spans_of(const struct pending_acks *self
 
 // REQUESTS TO ACKNOWLEDGE
 
-static void ack_run(struct rt_task *task) {
+static void ack_complete(struct rt_task *task) {
     struct broker_txn_ack *ack = rt_container_of(task, struct broker_txn_ack, task);
     rt_arena_fini(&ack->arena);
     ack->done(ack, ack->err);
 }
 
-static void ack_answer(struct broker_txn_ack *ack, rt_err err) {
+static void ack_reply(struct broker_txn_ack *ack, rt_err err) {
     ack->err = err;
-    rt_task_init(&ack->task, ack_run, "broker.transaction_ack");
+    rt_task_init(&ack->task, ack_complete, "broker.transaction_ack");
     rt_defer(ack->topic->loop, &ack->task);
 }
 
 static void ack_refuse(struct broker_txn_ack *ack, enum broker_reason reason, const char *why) {
     ack->refusal = (struct broker_refusal){reason, why};
-    ack_answer(ack, RT_EREFUSED);
+    ack_reply(ack, RT_EREFUSED);
 }
 
 static void on_ack_stored(struct managed_record *stored, rt_err err) {
     struct broker_txn_ack *ack = rt_container_of(stored, struct broker_txn_ack, stored);
     struct broker_topic *topic = ack->topic;
-    ack_answer(ack, err);
+    ack_reply(ack, err);
     broker_topic_drop(topic);
 }
 
@@ -109,8 +109,9 @@ static struct broker_ack_request request_of(const struct pending_acks *self,
     return (struct broker_ack_request){ordinal, entry->words, entry->word_count, entry->batch_size};
 }
 
-static bool hold(struct pending_acks *self, const struct broker_txn_id *id, bool is_cumulative,
-                 const struct broker_acked_entry *entries, size_t count) {
+static bool entries_hold(struct pending_acks *self, const struct broker_txn_id *id,
+                         bool is_cumulative, const struct broker_acked_entry *entries,
+                         size_t count) {
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     struct broker_ack_request *requests = rt_alloc_zero(count + 1, sizeof(*requests));
     for (size_t i = 0; i < count; i++) requests[i] = request_of(self, &entries[i], is_cumulative);
@@ -129,13 +130,13 @@ static bool hold(struct pending_acks *self, const struct broker_txn_id *id, bool
 
 // Takes the held entries away from their consumers, which get them again only if the transaction is
 // aborted.
-static void release(struct pending_acks *self, const struct broker_txn_ack *ack) {
+static void entries_release(struct pending_acks *self, const struct broker_txn_ack *ack) {
     struct broker_subscription *subscription = self->subscription;
     for (size_t i = 0; i < ack->count && !ack->is_cumulative; i++) {
         uint64_t ordinal = broker_ordinal_of(spans_of(self), ack->entries[i].position);
         const struct broker_batch_acks *left =
             broker_acks_batch(broker_subscription_acks(subscription), ordinal);
-        if (broker_held_acks_hold(&self->held, ordinal, &left))
+        if (broker_held_acks_cover_entry(&self->held, ordinal, &left))
             broker_subscription_release(subscription, ordinal);
     }
     broker_subscription_wake(subscription);
@@ -147,12 +148,13 @@ static void ack_handle(struct pending_acks *self, struct broker_txn_ack *ack) {
                                              ack->entries, ack->count};
     if (broker_ended_txns_has(&self->ended, &ack->id))
         return ack_refuse(ack, BROKER_REASON_NOT_ALLOWED, "The transaction has ended");
-    if ((txn && txn->ending) || !hold(self, &ack->id, ack->is_cumulative, ack->entries, ack->count))
+    if ((txn && txn->ending) ||
+        !entries_hold(self, &ack->id, ack->is_cumulative, ack->entries, ack->count))
         return ack_refuse(ack, BROKER_REASON_TXN_CONFLICT,
                           "A message is acknowledged already, or by another transaction");
-    release(self, ack);
+    entries_release(self, ack);
     rt_err err = broker_ack_log_append(&self->log, &record, &ack->stored, on_ack_stored);
-    if (err) return ack_answer(ack, err);
+    if (err) return ack_reply(ack, err);
     broker_topic_hold(ack->topic);
 }
 
@@ -199,7 +201,7 @@ static int ordinal_compare(const void *a, const void *b) {
 
 // Redelivers what no other transaction holds. After a cumulative acknowledgement the client
 // requests redelivery itself, unless a consumer has connected since that never got the entries.
-static void items_return(struct pending_acks *self, struct broker_acking_txn *txn) {
+static void items_redeliver(struct pending_acks *self, struct broker_acking_txn *txn) {
     struct broker_subscription *subscription = self->subscription;
     size_t count = 0;
     for (const struct broker_held_ack *ack = txn->acks; ack; ack = ack->next) count++;
@@ -232,7 +234,7 @@ static void on_end_stored(struct managed_record *stored, rt_err err) {
         if (ending->commits)
             txn_drop(self, ending->txn);
         else
-            items_return(self, ending->txn);
+            items_redeliver(self, ending->txn);
         self->committed += ending->commits;
         self->aborted += !ending->commits;
         if (ending->commits) self->commit_ns += rt_loop_now(topic->loop) - ending->began_ns;
@@ -284,7 +286,7 @@ static void abort_forgotten(struct pending_acks *self) {
 
 // Ends a transaction of which the subscription has nothing. The topic may have a new owner that has
 // some of it, which only a fenced write would show. So a commit writes a marker to the topic.
-static void unknown_end(struct broker_topic *topic, struct broker_txn_end *end) {
+static void unknown_txn_end(struct broker_topic *topic, struct broker_txn_end *end) {
     if (end->commits) return broker_txn_end_on_topic(topic, end);
     broker_txn_end_answer(topic, end, RT_OK);
 }
@@ -297,7 +299,7 @@ static void end_handle(struct pending_acks *self, struct broker_txn_end *end) {
     else if (txn)
         txn_end(self, txn, end->commits, end);
     else
-        unknown_end(self->subscription->topic, end);
+        unknown_txn_end(self->subscription->topic, end);
     abort_forgotten(self);
 }
 
@@ -307,7 +309,7 @@ static void inquiry_fire(struct rt_timer *timer) {
     struct broker_acking_txn *txn = self->held.txns;
     for (unsigned i = 0; txn && i < BROKER_TXN_INQUIRIES_MAX; i++, txn = txn->hh.next) {
         if (!txn->ending && !self->is_replaying)
-            broker_txn_inquire(subscription->topic, subscription->name, &txn->id, &txn->age);
+            broker_txn_inquire_if_due(subscription->topic, subscription->name, &txn->id, &txn->age);
     }
     if (self->held.txns) broker_txn_inquiry_arm(subscription->topic, timer);
 }
@@ -352,7 +354,7 @@ static void on_record(struct broker_ack_log *log, const struct broker_ack_record
     if (!self->subscription || !self->is_replaying) return;
     // Refused acknowledgements are in the logs of Apache's brokers, too, and are refused again.
     for (size_t i = 0; i < record->count && record->op == BROKER_ACK_OP_ACK; i++)
-        (void)hold(self, &record->id, record->is_cumulative, &record->entries[i], 1);
+        (void)entries_hold(self, &record->id, record->is_cumulative, &record->entries[i], 1);
     if (record->op != BROKER_ACK_OP_ACK) broker_ended_txns_add(&self->ended, &record->id, -1);
     if (record->op == BROKER_ACK_OP_ACK || !txn) return;
     if (record->op == BROKER_ACK_OP_COMMIT) items_commit(self, txn);
@@ -363,7 +365,7 @@ static void on_opened(struct broker_ack_log *log) {
     struct pending_acks *self = rt_container_of(log, struct pending_acks, log);
     struct rt_list acks, ends;
     if (!self->is_replaying && log->state == BROKER_ACK_LOG_READY)
-        broker_ack_trimming_all(&self->trimming, self->subscription->cursor);
+        broker_ack_trimming_discard_all(&self->trimming, self->subscription->cursor);
     if (log->state == BROKER_ACK_LOG_NONE) on_discarded(&self->trimming, RT_OK);
     self->is_replaying = false;
     rt_list_init(&acks);
@@ -392,7 +394,7 @@ static void on_closed(struct broker_ack_log *log) {
     broker_ack_trimming_end(&self->trimming, acks_free);
 }
 
-static struct pending_acks *acks_get(struct broker_subscription *subscription) {
+static struct pending_acks *acks_get_or_create(struct broker_subscription *subscription) {
     static const struct broker_ack_log_events events = {on_record, on_opened, on_closed, NULL};
     struct broker_topic *topic = subscription->topic;
     struct pending *part = pending_of(topic);
@@ -426,8 +428,8 @@ void broker_txn_ack(struct broker_subscription *subscription, struct broker_txn_
                           "A cumulative acknowledgement names one message");
     // Pulsar ignores these.
     if (ack->is_cumulative && broker_subscription_is_shared(subscription))
-        return ack_answer(ack, RT_OK);
-    struct pending_acks *self = acks_get(subscription);
+        return ack_reply(ack, RT_OK);
+    struct pending_acks *self = acks_get_or_create(subscription);
     entries_copy(ack);
     if (self->log.state == BROKER_ACK_LOG_READY) return ack_handle(self, ack);
     rt_list_push_back(&self->acks, &ack->link);
@@ -438,8 +440,8 @@ void broker_txn_end_on_subscription(struct broker_topic *topic, struct rt_bytes 
                                     struct broker_txn_end *end) {
     struct broker_subscription *found = broker_topic_subscription(topic, subscription);
     if (topic->state != BROKER_TOPIC_READY) return broker_txn_end_answer(topic, end, RT_EAGAIN);
-    if (!found || !found->cursor || !topic->settings.transacts) return unknown_end(topic, end);
-    struct pending_acks *self = acks_get(found);
+    if (!found || !found->cursor || !topic->settings.transacts) return unknown_txn_end(topic, end);
+    struct pending_acks *self = acks_get_or_create(found);
     if (self->log.state != BROKER_ACK_LOG_READY && self->log.state != BROKER_ACK_LOG_NONE)
         return rt_list_push_back(&self->ends, &end->link);
     end_handle(self, end);
@@ -471,8 +473,8 @@ const struct managed_ledger *broker_txn_ack_ledger(const struct broker_subscript
     return self && self->log.state == BROKER_ACK_LOG_READY ? self->log.log : NULL;
 }
 
-bool broker_txn_on_subscription(const struct broker_subscription *subscription,
-                                const struct broker_txn_id *id, struct proto_ml_position *upto) {
+bool broker_txn_is_on_subscription(const struct broker_subscription *subscription,
+                                   const struct broker_txn_id *id, struct proto_ml_position *upto) {
     const struct pending_acks *self = acks_of(subscription);
     const struct broker_acking_txn *txn = self ? broker_held_acks_find(&self->held, id) : NULL;
     *upto = (struct proto_ml_position){-1, -1};
@@ -487,7 +489,7 @@ bool broker_txn_holds_entry(const struct broker_subscription *subscription, uint
         broker_acks_batch(broker_subscription_acks(subscription), ordinal);
     const struct broker_batch_acks *left = stored;
     if (!self) return false;
-    if (broker_held_acks_hold(&self->held, ordinal, &left)) return true;
+    if (broker_held_acks_cover_entry(&self->held, ordinal, &left)) return true;
     if (left == stored || index < 0 || (uint64_t)index / 64 >= left->word_count)
         return left != stored;
     return !(left->words[index / 64] >> index % 64 & 1);
@@ -530,7 +532,7 @@ static void on_found(struct broker_ack_log_search *base, rt_err err) {
     struct broker_subscription *subscription =
         broker_topic_subscription(topic, rt_bytes_of(base->subscription));
     if ((err || base->exists) && subscription && subscription->cursor) {
-        struct pending_acks *self = acks_get(subscription);
+        struct pending_acks *self = acks_get_or_create(subscription);
         self->is_replaying = true;
         broker_ack_log_open(&self->log, false);
     }
@@ -560,7 +562,7 @@ static void on_cursor_reset(struct broker_subscription *subscription) {
     self->is_replaying = false;
     self->is_discarding = true;
     if (self->log.state == BROKER_ACK_LOG_READY)
-        broker_ack_trimming_all(&self->trimming, subscription->cursor);
+        broker_ack_trimming_discard_all(&self->trimming, subscription->cursor);
 }
 
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
@@ -575,8 +577,8 @@ static void before_subscription_close(struct broker_subscription *subscription, 
     if (deletes) self->deletion = broker_cursor_hold(subscription);
     broker_topic_hold(topic);
     while (!rt_list_is_empty(&self->acks))
-        ack_answer(rt_container_of(rt_list_pop_front(&self->acks), struct broker_txn_ack, link),
-                   RT_EAGAIN);
+        ack_reply(rt_container_of(rt_list_pop_front(&self->acks), struct broker_txn_ack, link),
+                  RT_EAGAIN);
     broker_txn_ends_answer(topic, &self->ends, RT_EAGAIN);
     broker_ack_log_close(&self->log, deletes);
 }
@@ -605,7 +607,7 @@ static bool pending_hold(struct broker_part *part, const struct broker_subscript
                          uint64_t ordinal, const struct broker_batch_acks **left) {
     struct pending_acks *self =
         acks_find(rt_container_of(part, struct pending, part), subscription);
-    if (!self || !self->held.txns || !broker_held_acks_hold(&self->held, ordinal, left))
+    if (!self || !self->held.txns || !broker_held_acks_cover_entry(&self->held, ordinal, left))
         return false;
     self->has_passed |= self->held.cumulative != NULL;
     return true;

@@ -68,7 +68,7 @@ void broker_txn_preparation_end(struct broker_txn_buffer *self) {
 }
 
 // Called when an operation has ended.
-static void go_on(struct broker_txn_buffer *self) {
+static void prepare_resume(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_busy = false;
     broker_txn_buffer_advance(self);
@@ -88,7 +88,7 @@ static void on_start_saved(struct managed_op *op, rt_err err) {
     self->moves_start = false;
     if (err && !self->has_start && !self->is_closing)
         rt_timer_retry(&self->preparation, RT_RETRY_NORMAL);
-    go_on(self);
+    prepare_resume(self);
 }
 
 static void start_save(struct broker_txn_buffer *self) {
@@ -138,7 +138,7 @@ void broker_txn_highest_read(struct broker_txn_buffer *self) {
 // READING THE FORMER SNAPSHOT
 
 // Applies a snapshot, and returns the ordinal from which the log has to be replayed.
-static uint64_t snapshot_take(struct broker_txn_buffer *self, struct rt_bytes record) {
+static uint64_t snapshot_apply(struct broker_txn_buffer *self, struct rt_bytes record) {
     const struct broker_ledger_list *spans = spans_of(self);
     struct broker_txn_snapshot snapshot;
     struct rt_arena arena = {0};
@@ -152,17 +152,17 @@ static uint64_t snapshot_take(struct broker_txn_buffer *self, struct rt_bytes re
         first = broker_ordinal_upto(spans, snapshot.last_readable) + 1;
     for (size_t i = 0; i < snapshot.count && !err; i++) {
         uint64_t marker = broker_ordinal_of(spans, snapshot.aborted[i].marker);
-        struct broker_txn *txn =
-            marker ? broker_txn_add(self, &snapshot.aborted[i].id) : NULL;  // 0: it was trimmed
+        struct broker_txn *txn = marker ? broker_txn_get_or_add(self, &snapshot.aborted[i].id)
+                                        : NULL;  // 0: it was trimmed
         if (txn && txn->first) txn->former_abort = marker;
-        if (txn && !txn->first && !txn->end) broker_txn_ended(self, txn, false, marker);
+        if (txn && !txn->first && !txn->end) broker_txn_record_end(self, txn, false, marker);
     }
     rt_arena_fini(&arena);
     return first;
 }
 
 // No snapshot is written before the former one was searched, so the buffer has no segments yet.
-static void segments_take(struct broker_txn_buffer *self, struct broker_snapshot_get *get) {
+static void segments_adopt(struct broker_txn_buffer *self, struct broker_snapshot_get *get) {
     assert(!self->segments.items);
     self->segments = get->segments;
     self->knows_segments = true;
@@ -172,20 +172,20 @@ static void segments_take(struct broker_txn_buffer *self, struct broker_snapshot
 static void on_snapshot(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record) {
     struct broker_txn_call *call = rt_container_of(get, struct broker_txn_call, get);
     bool is_unknown = err && err != RT_ENOTFOUND && err != RT_EUNSUPPORTED;
-    if (call->buffer && !is_unknown) segments_take(call->buffer, get);
+    if (call->buffer && !is_unknown) segments_adopt(call->buffer, get);
     struct broker_txn_buffer *self = call_end(call);
     if (!self) return;
     if (is_unknown && !self->is_known && !self->is_taken_over && ++self->searches < SEARCHES_MAX) {
         rt_timer_retry(&self->preparation, RT_RETRY_NORMAL);
-        return go_on(self);
+        return prepare_resume(self);
     }
     uint64_t first = broker_ledger_list_first(spans_of(self)) + 1;
     self->was_searched = true;
     self->needs_aborts = self->is_taken_over = false;
     broker_topic_wake(self->part.topic);
-    if (is_unknown && self->is_known) return go_on(self);
+    if (is_unknown && self->is_known) return prepare_resume(self);
     self->is_complete = true;
-    if (!err) first = snapshot_take(self, record);
+    if (!err) first = snapshot_apply(self, record);
     // A topic with neither a start property nor a snapshot never had a transaction.
     bool replays = self->has_start || err != RT_ENOTFOUND;
     if (replays && (!self->known_from || first < self->known_from)) {
@@ -193,7 +193,7 @@ static void on_snapshot(struct broker_snapshot_get *get, rt_err err, struct rt_b
         broker_txn_replay(self, first);
         return broker_topic_drop(self->part.topic);
     }
-    go_on(self);
+    prepare_resume(self);
 }
 
 static void snapshot_get(struct broker_txn_buffer *self) {
@@ -209,7 +209,7 @@ static void snapshot_get(struct broker_txn_buffer *self) {
     broker_snapshot_get(snapshots, self->part.topic, &call->get);
 }
 
-bool broker_txn_buffer_search(struct broker_txn_buffer *self) {
+bool broker_txn_buffer_seek_snapshot(struct broker_txn_buffer *self) {
     if (self->was_searched || !snapshots_of(self) || !self->part.topic->settings.transacts)
         return false;
     self->needs_aborts = true;
@@ -244,11 +244,11 @@ static bool put_next(struct broker_txn_buffer *self) {
 static void on_put(struct broker_snapshot_put *put, bool is_stored) {
     struct broker_txn_buffer *self = call_end(rt_container_of(put, struct broker_txn_call, put));
     if (!self) return;
-    if (is_stored && broker_own_segments_written(&self->segments))
+    if (is_stored && broker_own_segments_on_written(&self->segments))
         self->snapshot_ms = broker_stats_now_ms(self->part.topic->topics);
     if (is_stored && put_next(self)) return;
     self->has_put = true;  // or has tried to: this broker does not need it
-    go_on(self);
+    prepare_resume(self);
 }
 
 // The limit includes the message's metadata, with the topic's name as the key.
@@ -302,14 +302,14 @@ static bool is_snapshot_due(const struct broker_txn_buffer *self,
            (self->changes >= snapshots->changes_max || age_ns >= snapshots->age_max_ns);
 }
 
-static void prepared(struct broker_txn_buffer *self) {
+static void prepare_complete(struct broker_txn_buffer *self) {
     self->is_prepared = true;
     broker_topic_resume(self->part.topic);
 }
 
 // Returns true, and sets `run`, if an operation is needed.
-static bool next_step(struct broker_txn_buffer *self,
-                      void (**run)(struct broker_txn_buffer *self)) {
+static bool next_op_choose(struct broker_txn_buffer *self,
+                           void (**run)(struct broker_txn_buffer *self)) {
     struct broker_snapshots *snapshots = snapshots_of(self);
     bool is_due = snapshots && self->has_start && is_snapshot_due(self, snapshots);
     bool needs_snapshot = snapshots && self->is_wanted && !self->has_put;
@@ -333,12 +333,12 @@ void broker_txn_buffer_advance(struct broker_txn_buffer *self) {
         return;
     // Messages may have come while the log was replayed.
     if (self->is_prepared) broker_topic_resume(topic);
-    if (next_step(self, &run)) {
+    if (next_op_choose(self, &run)) {
         self->is_busy = true;
         broker_topic_hold(topic);
         run(self);
     } else if (self->is_wanted && !self->is_prepared) {
-        prepared(self);
+        prepare_complete(self);
     }
     if (self->is_known) broker_txn_ends_resume(self);
 }

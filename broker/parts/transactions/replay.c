@@ -28,15 +28,15 @@ bool broker_txn_outcome_read(const struct proto_ml_property *property, struct br
 }
 
 // Takes the outcome of transactions that ended after the topic was terminated.
-static void outcomes_take(struct broker_txn_buffer *self) {
+static void stored_outcomes_apply(struct broker_txn_buffer *self) {
     const struct managed_ledger *log = self->part.topic->log;
     const struct proto_ml_info *info = managed_ledger_info(log);
     for (size_t i = 0; i < info->property_count && managed_ledger_is_terminated(log); i++) {
         struct broker_txn_id id;
         bool commits;
         if (!broker_txn_outcome_read(&info->properties[i], &id, &commits)) continue;
-        broker_txn_ended(self, broker_txn_add(self, &id), commits,
-                         broker_ledger_list_last(managed_ledger_spans(log)));
+        broker_txn_record_end(self, broker_txn_get_or_add(self, &id), commits,
+                              broker_ledger_list_last(managed_ledger_spans(log)));
     }
 }
 
@@ -50,7 +50,7 @@ static void range_adjust(struct broker_txn_buffer *self) {
     if (self->next >= self->known_from && !self->sought) self->end = self->next - 1;
 }
 
-static void go_on(struct broker_txn_buffer *self) {
+static void replay_continue(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->is_closing) self->next = 0;
     if (self->next && self->known_from) range_adjust(self);
@@ -59,7 +59,7 @@ static void go_on(struct broker_txn_buffer *self) {
     if (self->next) self->replayed_ms = broker_stats_now_ms(topic->topics);
     self->next = 0;
     if (self->is_closing) return;
-    outcomes_take(self);
+    stored_outcomes_apply(self);
     broker_txn_outcomes_give_up(self);
     broker_txn_buffer_update(self);
     broker_topic_wake(topic);
@@ -69,7 +69,7 @@ static void go_on(struct broker_txn_buffer *self) {
 // Skips an entry that cannot be read: it is damaged in all copies, or its whole ledger is in tiered
 // storage. If it was a marker, its transaction counts as open or has an unknown outcome
 // (outcomes.c), until it is ended again.
-static void pass_by(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
+static void unreadable_skip(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->part.topic->log);
     const struct proto_ml_position position = broker_position_of(spans, first);
     const struct broker_ledger_span *span = broker_ledger_list_find(spans, position.ledger);
@@ -92,7 +92,7 @@ static void pass_by(struct broker_txn_buffer *self, uint64_t first, rt_err err) 
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     if (gap.cause != RT_ENOTFOUND) {
-        pass_by(self, gap.first, gap.cause);
+        unreadable_skip(self, gap.first, gap.cause);
     } else if (!managed_ledger_has_dropped(self->part.topic->log, gap.last)) {
         broker_txn_gap_add(self, gap.first, gap.last);
         if (gap.last > self->unread) self->unread = gap.last;
@@ -113,11 +113,11 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     if (is_end) broker_txn_outcome_found(self, &facts.txn);
     if (is_early && entry->ordinal >= self->known_from) return;
     if (is_end) {
-        struct broker_txn *txn = broker_txn_add(self, &facts.txn);
-        if (!is_early || !txn->end) broker_txn_ended(self, txn, commits, entry->ordinal);
+        struct broker_txn *txn = broker_txn_get_or_add(self, &facts.txn);
+        if (!is_early || !txn->end) broker_txn_record_end(self, txn, commits, entry->ordinal);
         broker_txn_maybe_forget(self, txn);
     } else if (is_message && !is_early) {
-        broker_txn_message(self, broker_txn_add(self, &facts.txn), entry->ordinal);
+        broker_txn_record_message(self, broker_txn_get_or_add(self, &facts.txn), entry->ordinal);
     } else if (is_message) {
         const struct broker_txn *txn = broker_txn_find(self, &facts.txn);
         if (!txn || (!txn->end && !txn->former_abort))
@@ -134,7 +134,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     else if (err && !self->is_closing)
         rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     else
-        go_on(self);
+        replay_continue(self);
     broker_topic_drop(topic);
 }
 
@@ -148,7 +148,7 @@ static void scan_start(struct broker_txn_buffer *self) {
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    go_on(rt_container_of(timer, struct broker_txn_buffer, retry));
+    replay_continue(rt_container_of(timer, struct broker_txn_buffer, retry));
 }
 
 void broker_txn_replay_init(struct broker_txn_buffer *self) {
@@ -163,6 +163,6 @@ void broker_txn_replay(struct broker_txn_buffer *self, uint64_t first) {
     self->has_damage = false;
     self->end = self->known_from ? self->known_from - 1 : last;
     // A marker of a former owner may end a transaction that began anywhere before it.
-    managed_ledger_tie(topic->log, 1, self->end);
-    go_on(self);
+    managed_ledger_link_chunks(topic->log, 1, self->end);
+    replay_continue(self);
 }

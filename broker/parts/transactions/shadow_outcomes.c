@@ -66,7 +66,7 @@ static int64_t source_ledger(const struct outcomes *self, const char *key) {
     return -1;
 }
 
-static void entry_take(struct outcomes *self, const struct managed_entry *entry) {
+static void entry_apply(struct outcomes *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct open_txn *txn = NULL;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || !facts.has_txn) return;
@@ -85,7 +85,7 @@ static void entry_take(struct outcomes *self, const struct managed_entry *entry)
 }
 
 // A terminated source takes no marker, and has the outcome in its record.
-static void recorded_take(struct outcomes *self) {
+static void stored_outcomes_apply(struct outcomes *self) {
     const struct proto_ml_info *source = managed_ledger_stored(self->part.topic->log);
     for (size_t i = 0; source->has_terminated && i < source->property_count; i++) {
         struct broker_txn_id id;
@@ -125,7 +125,7 @@ static bool is_at_end(const struct outcomes *self) {
 
 static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
     struct outcomes *self = rt_container_of(scan, struct outcomes, scan);
-    entry_take(self, entry);
+    entry_apply(self, entry);
     if (known_decision(self, self->wanted) != BROKER_DISPATCH_WAIT) managed_scan_pause(scan);
 }
 
@@ -194,7 +194,7 @@ enum broker_dispatch_decision broker_txn_shadow_decision(struct broker_topic *to
         managed_scan_start(&self->scan, topic->log, self->scan.next, MANAGED_SCAN_END, &scan_calls);
         return BROKER_DISPATCH_WAIT;
     }
-    recorded_take(self);
+    stored_outcomes_apply(self);
     foreign_end(self);
     if (known_decision(self, ordinal) == BROKER_DISPATCH_WAIT && is_suspended(self, ordinal))
         return BROKER_DISPATCH_DEFER;

@@ -38,7 +38,7 @@ static struct broker_snapshot_segment *segment_find(const struct broker_snapshot
 }
 
 // The key of a segment is multiple-NUMBER-TOPIC.
-static bool segment_number(struct rt_bytes key, struct rt_bytes topic, int64_t *number) {
+static bool segment_number_parse(struct rt_bytes key, struct rt_bytes topic, int64_t *number) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL("multiple-");
     char text[24], *end;
     if (!rt_bytes_starts_with(key, prefix) || key.size <= prefix.size + 1 + topic.size)
@@ -50,8 +50,8 @@ static bool segment_number(struct rt_bytes key, struct rt_bytes topic, int64_t *
     return !*end && key.data[prefix.size + digits] == '-';
 }
 
-static void segment_take(struct broker_snapshot_parts *self, int64_t number,
-                         struct rt_bytes value) {
+static void segment_record_set(struct broker_snapshot_parts *self, int64_t number,
+                               struct rt_bytes value) {
     struct broker_snapshot_segment *segment = segment_find(self, number);
     if (!segment) {
         segment = RT_NEW(struct broker_snapshot_segment);
@@ -62,18 +62,19 @@ static void segment_take(struct broker_snapshot_parts *self, int64_t number,
     rt_buf_append(&segment->record, value);
 }
 
-void broker_snapshot_parts_take(struct broker_snapshot_parts *self, enum broker_snapshot_topic from,
-                                struct rt_bytes key, struct rt_bytes value) {
+void broker_snapshot_parts_add_record(struct broker_snapshot_parts *self,
+                                      enum broker_snapshot_topic from, struct rt_bytes key,
+                                      struct rt_bytes value) {
     struct rt_buf *record = from == BROKER_SNAPSHOT_WHOLE ? &self->whole : &self->index;
     const struct rt_bytes name = rt_buf_bytes(&self->name);
     int64_t number;
     if (from == BROKER_SNAPSHOT_SEGMENTS) {
-        if (segment_number(key, name, &number)) segment_take(self, number, value);
+        if (segment_number_parse(key, name, &number)) segment_record_set(self, number, value);
     } else if (rt_bytes_equal(key, name)) {
         rt_buf_clear(record);
         rt_buf_append(record, value);
     } else if (from == BROKER_SNAPSHOT_WHOLE) {
-        broker_own_segments_take(&self->own, name, key, value);
+        broker_own_segments_add_record(&self->own, name, key, value);
     }
 }
 
@@ -85,8 +86,8 @@ static void aborted_add(struct broker_aborted_txn *aborted, size_t *count,
         aborted[(*count)++] = (struct broker_aborted_txn){ids[i], marker};
 }
 
-static rt_err join(const struct broker_snapshot_parts *self, struct rt_arena *arena,
-                   struct broker_txn_snapshot *snapshot) {
+static rt_err segments_join(const struct broker_snapshot_parts *self, struct rt_arena *arena,
+                            struct broker_txn_snapshot *snapshot) {
     struct broker_txn_segments index;
     rt_err err = broker_txn_segments_decode(rt_buf_bytes(&self->index), arena, &index);
     if (err) return err;
@@ -114,7 +115,7 @@ rt_err broker_snapshot_parts_join(struct broker_snapshot_parts *self) {
     struct broker_txn_snapshot joined, whole;
     self->lacks_own = !broker_own_segments_join(&self->own, &self->whole);
     if (!self->index.size) return self->whole.size ? RT_OK : RT_ENOTFOUND;
-    rt_err err = join(self, &arena, &joined);
+    rt_err err = segments_join(self, &arena, &joined);
     // After the segmentation setting was changed, both forms of snapshot exist, and the older one
     // is out of date.
     bool is_old = !err && self->whole.size &&

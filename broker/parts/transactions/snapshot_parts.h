@@ -25,8 +25,9 @@ struct broker_snapshot_parts {
 void broker_snapshot_parts_fini(struct broker_snapshot_parts *self);
 // Takes a message, unless it is about another topic. Later ones replace earlier ones with the same
 // key. An empty value means that the record was deleted.
-void broker_snapshot_parts_take(struct broker_snapshot_parts *self, enum broker_snapshot_topic from,
-                                struct rt_bytes key, struct rt_bytes value);
+void broker_snapshot_parts_add_record(struct broker_snapshot_parts *self,
+                                      enum broker_snapshot_topic from, struct rt_bytes key,
+                                      struct rt_bytes value);
 // Joins the segments, if there are any, so that `whole` is the latest snapshot. Fails with
 // RT_ENOTFOUND if there is none, and with RT_EUNSUPPORTED if a segment is missing or malformed.
 rt_err broker_snapshot_parts_join(struct broker_snapshot_parts *self);

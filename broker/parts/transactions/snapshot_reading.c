@@ -12,9 +12,9 @@ static struct broker_snapshot_get *get_of(struct rt_list *node) {
     return rt_container_of(node, struct broker_snapshot_get, link);
 }
 
-static void pass_begin(struct broker_snapshot_space *space);
+static void read_pass_begin(struct broker_snapshot_space *space);
 
-static void pass_end(struct broker_snapshot_space *space, rt_err failure) {
+static void read_pass_end(struct broker_snapshot_space *space, rt_err failure) {
     struct rt_list gets;
     rt_list_init(&gets);
     rt_list_splice(&gets, &space->gets);
@@ -35,7 +35,7 @@ static void pass_end(struct broker_snapshot_space *space, rt_err failure) {
         get->done(get, err, rt_buf_bytes(&parts.whole));
         broker_snapshot_parts_fini(&parts);
     }
-    if (!rt_list_is_empty(&space->next_gets)) return pass_begin(space);
+    if (!rt_list_is_empty(&space->next_gets)) return read_pass_begin(space);
     broker_snapshot_space_maybe_free(space);
 }
 
@@ -44,7 +44,7 @@ static void on_reader_closed(struct rt_task *task) {
         rt_container_of(task, struct broker_snapshot_space, reader_closed);
     space->reader = NULL;
     space->is_reader_ending = false;
-    pass_end(space, space->has_failed ? RT_EAGAIN : RT_OK);
+    read_pass_end(space, space->has_failed ? RT_EAGAIN : RT_OK);
 }
 
 static void reader_end(struct broker_snapshot_space *space, bool has_failed) {
@@ -55,7 +55,7 @@ static void reader_end(struct broker_snapshot_space *space, bool has_failed) {
     client_consumer_close(space->reader, &space->reader_closed);
 }
 
-void broker_snapshot_space_check(struct broker_snapshot_space *space) {
+void broker_snapshot_space_check_timeout(struct broker_snapshot_space *space) {
     uint64_t still_ns = rt_loop_now(space->owner->loop) - space->moved_ns;
     bool is_late = still_ns >= TIMEOUT_S * RT_NS_PER_S;
     if (!space->reader || (!space->owner->is_closing && !is_late)) return;
@@ -65,33 +65,33 @@ void broker_snapshot_space_check(struct broker_snapshot_space *space) {
     reader_end(space, true);
 }
 
-static void message_take(struct broker_snapshot_space *space,
-                         const struct client_message *message) {
+static void message_apply(struct broker_snapshot_space *space,
+                          const struct client_message *message) {
     const char *local = strrchr(message->topic, '/');
     unsigned from = BROKER_SNAPSHOT_WHOLE;
     while (from < BROKER_SNAPSHOT_TOPICS && strcmp(local + 1, broker_snapshot_topics[from]) != 0)
         from++;
     rt_list_each (node, &space->gets) {
         if (from < BROKER_SNAPSHOT_TOPICS)
-            broker_snapshot_parts_take(&get_of(node)->parts, from, message->key,
-                                       message->is_null ? RT_BYTES(NULL, 0) : message->data);
+            broker_snapshot_parts_add_record(&get_of(node)->parts, from, message->key,
+                                             message->is_null ? RT_BYTES(NULL, 0) : message->data);
     }
 }
 
-static void take_all(struct broker_snapshot_space *space);
+static void messages_drain(struct broker_snapshot_space *space);
 
-static void on_more(struct client_more *more, client_result result, bool has_more) {
+static void on_has_more_reply(struct client_more *more, client_result result, bool has_more) {
     struct broker_snapshot_space *space = rt_container_of(more, struct broker_snapshot_space, more);
     space->is_asking = false;
     if (result || !has_more) return reader_end(space, result != CLIENT_OK);
-    if (space->has_arrived) take_all(space);
+    if (space->has_arrived) messages_drain(space);
 }
 
-static void take_all(struct broker_snapshot_space *space) {
+static void messages_drain(struct broker_snapshot_space *space) {
     const struct client_message *message;
     space->has_arrived = false;
     space->moved_ns = rt_loop_now(space->owner->loop);
-    while ((message = client_consumer_take(space->reader))) message_take(space, message);
+    while ((message = client_consumer_take(space->reader))) message_apply(space, message);
     space->is_asking = true;
     client_consumer_has_more(space->reader, &space->more);
 }
@@ -100,17 +100,18 @@ static void on_arrived(struct client_consumer_owner *owner) {
     struct broker_snapshot_space *space =
         rt_container_of(owner, struct broker_snapshot_space, reader_owner);
     space->has_arrived = true;
-    if (!space->is_asking && !space->is_reader_ending) take_all(space);
+    if (!space->is_asking && !space->is_reader_ending) messages_drain(space);
 }
 
-static void on_reader(struct client_consumer_owner *owner, client_result result, const char *why) {
+static void on_reader_opened(struct client_consumer_owner *owner, client_result result,
+                             const char *why) {
     struct broker_snapshot_space *space =
         rt_container_of(owner, struct broker_snapshot_space, reader_owner);
     if (result)
         rt_log_warn("broker", "snapshots of transactions cannot be read topic=%s why=%s",
                     space->topic, why);
     if (result) return reader_end(space, true);
-    take_all(space);
+    messages_drain(space);
 }
 
 static void reader_open(struct broker_snapshot_space *space, struct client *client) {
@@ -123,9 +124,9 @@ static void reader_open(struct broker_snapshot_space *space, struct client *clie
     }
     space->is_asking = true;  // until it is open
     space->moved_ns = rt_loop_now(space->owner->loop);
-    space->more.done = on_more;
+    space->more.done = on_has_more_reply;
     space->reader_owner =
-        (struct client_consumer_owner){.opened = on_reader, .arrived = on_arrived};
+        (struct client_consumer_owner){.opened = on_reader_opened, .arrived = on_arrived};
     space->reader = client_consumer_open(client,
                                          &(struct client_consumer_options){.topics = topics,
                                                                            .topic_count = count,
@@ -139,43 +140,43 @@ void broker_snapshot_space_resume(struct broker_snapshot_space *space) {
     struct client *client = space->is_waiting ? broker_snapshot_client(space) : NULL;
     if (!space->is_waiting) return;
     space->is_waiting = false;
-    if (!client || space->owner->is_closing) return pass_end(space, RT_EAGAIN);
+    if (!client || space->owner->is_closing) return read_pass_end(space, RT_EAGAIN);
     reader_open(space, client);
 }
 
-static void topics_look(struct broker_snapshot_space *space);
+static void next_topic_check(struct broker_snapshot_space *space);
 
-static void on_looked(struct meta_record_op *op, rt_err err) {
+static void on_topic_checked(struct meta_record_op *op, rt_err err) {
     struct broker_snapshot_space *space = rt_container_of(op, struct broker_snapshot_space, record);
     bool is_any = false;
     rt_arena_clear(&space->arena);
-    if (err && err != RT_ENOTFOUND) return pass_end(space, err);
+    if (err && err != RT_ENOTFOUND) return read_pass_end(space, err);
     space->is_there[space->looked++] = !err;
-    if (space->looked < BROKER_SNAPSHOT_TOPICS) return topics_look(space);
+    if (space->looked < BROKER_SNAPSHOT_TOPICS) return next_topic_check(space);
     for (unsigned i = 0; i < BROKER_SNAPSHOT_TOPICS; i++) is_any |= space->is_there[i];
-    if (!is_any) return pass_end(space, RT_ENOTFOUND);
+    if (!is_any) return read_pass_end(space, RT_ENOTFOUND);
     space->is_waiting = true;
     if (broker_snapshot_client(space) || space->owner->is_closing)
         broker_snapshot_space_resume(space);
 }
 
 // Checks first whether the topics exist, because a reader would create them.
-static void topics_look(struct broker_snapshot_space *space) {
+static void next_topic_check(struct broker_snapshot_space *space) {
     struct rt_buf path = {0};
     rt_buf_print(&path, "/managed-ledgers/%s/persistent/%s", space->name,
                  broker_snapshot_topics[space->looked]);
     meta_record_read(space->owner->topics->storage->context.records, &space->record,
-                     rt_buf_bytes(&path), &space->arena, NULL, on_looked);
+                     rt_buf_bytes(&path), &space->arena, NULL, on_topic_checked);
     rt_buf_fini(&path);
 }
 
-static void pass_begin(struct broker_snapshot_space *space) {
+static void read_pass_begin(struct broker_snapshot_space *space) {
     space->is_passing = true;
     space->looked = 0;
     rt_list_splice(&space->gets, &space->next_gets);
-    topics_look(space);
+    next_topic_check(space);
 }
 
 void broker_snapshot_space_read(struct broker_snapshot_space *space) {
-    if (!space->is_passing) pass_begin(space);
+    if (!space->is_passing) read_pass_begin(space);
 }

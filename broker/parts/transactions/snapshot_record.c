@@ -35,14 +35,14 @@ void broker_txn_snapshot_encode(const struct broker_txn_snapshot *snapshot, stru
 
 // READING
 
-static bool has_value(struct rt_reader *r) {
+static bool value_branch_read(struct rt_reader *r) {
     int64_t branch = rt_read_signed_varint(r);
     if (branch != BRANCH_NULL && branch != BRANCH_VALUE) rt_reader_fail(r);
     return branch == BRANCH_VALUE;
 }
 
 static struct rt_bytes text_read(struct rt_reader *r) {
-    if (!has_value(r)) return RT_BYTES(NULL, 0);
+    if (!value_branch_read(r)) return RT_BYTES(NULL, 0);
     int64_t size = rt_read_signed_varint(r);
     if (size < 0 || (uint64_t)size > rt_reader_left(r)) rt_reader_fail(r);
     return rt_reader_failed(r) ? RT_BYTES(NULL, 0) : rt_read_bytes(r, (size_t)size);
@@ -60,7 +60,7 @@ static struct broker_txn_id id_read(struct rt_reader *r) {
 
 // Avro writes arrays in blocks, each with its number of items and, if that is negative, its size in
 // bytes. `left`: items of the current block, 0 at first.
-static bool has_item(struct rt_reader *r, int64_t *left) {
+static bool array_advance(struct rt_reader *r, int64_t *left) {
     if (!*left) {
         *left = rt_read_signed_varint(r);
         if (*left < 0) (void)rt_read_signed_varint(r);
@@ -72,17 +72,17 @@ static bool has_item(struct rt_reader *r, int64_t *left) {
 
 // Returns memory for an array, which may be null. Each item has at least `size_min` bytes in the
 // record. One more item may be begun before it is clear that the record is too short.
-static void *items_of(struct rt_reader *r, struct rt_arena *arena, size_t size_min, size_t size,
-                      size_t *count) {
+static void *array_allocate(struct rt_reader *r, struct rt_arena *arena, size_t size_min,
+                            size_t size, size_t *count) {
     *count = 0;
-    if (!has_value(r) || rt_reader_failed(r)) return NULL;
+    if (!value_branch_read(r) || rt_reader_failed(r)) return NULL;
     return rt_arena_zero(arena, rt_reader_left(r) / size_min + 1, size);
 }
 
 static const struct broker_aborted_txn *aborted_read(struct rt_reader *r, struct rt_arena *arena,
                                                      size_t *count) {
-    struct broker_aborted_txn *items = items_of(r, arena, 4, sizeof(*items), count);
-    for (int64_t left = 0; items && has_item(r, &left);) {
+    struct broker_aborted_txn *items = array_allocate(r, arena, 4, sizeof(*items), count);
+    for (int64_t left = 0; items && array_advance(r, &left);) {
         struct proto_ml_position marker = position_read(r);
         items[(*count)++] = (struct broker_aborted_txn){id_read(r), marker};
     }
@@ -125,7 +125,7 @@ rt_err broker_txn_head_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct broker_txn_head *head) {
     struct rt_reader r = rt_reader_over(bytes);
     // Does not decode the transactions of a whole snapshot.
-    if (!has_value(&r) || rt_read_signed_varint(&r)) return RT_EPROTO;
+    if (!value_branch_read(&r) || rt_read_signed_varint(&r)) return RT_EPROTO;
     (void)position_read(&r);
     (void)text_read(&r);
     if (rt_read_u8(&r) != HEAD_VERSION) return RT_EPROTO;
@@ -146,8 +146,8 @@ rt_err broker_txn_head_decode(struct rt_bytes bytes, struct rt_arena *arena,
 
 static const struct broker_txn_id *ids_read(struct rt_reader *r, struct rt_arena *arena,
                                             size_t *count) {
-    struct broker_txn_id *items = items_of(r, arena, 2, sizeof(*items), count);
-    for (int64_t left = 0; items && has_item(r, &left);) items[(*count)++] = id_read(r);
+    struct broker_txn_id *items = array_allocate(r, arena, 2, sizeof(*items), count);
+    for (int64_t left = 0; items && array_advance(r, &left);) items[(*count)++] = id_read(r);
     return items;
 }
 
@@ -164,8 +164,8 @@ rt_err broker_txn_segment_decode(struct rt_bytes bytes, struct rt_arena *arena,
 rt_err broker_txn_segments_decode(struct rt_bytes bytes, struct rt_arena *arena,
                                   struct broker_txn_segments *segments) {
     struct rt_reader r = rt_reader_over(bytes);
-    int64_t *numbers = items_of(&r, arena, 5, sizeof(*numbers), &segments->count);
-    for (int64_t left = 0; numbers && has_item(&r, &left);) {
+    int64_t *numbers = array_allocate(&r, arena, 5, sizeof(*numbers), &segments->count);
+    for (int64_t left = 0; numbers && array_advance(&r, &left);) {
         (void)position_read(&r);  // of the segment's last marker, which it has, too
         (void)position_read(&r);  // of the segment in its topic
         numbers[segments->count++] = rt_read_signed_varint(&r);
@@ -174,7 +174,7 @@ rt_err broker_txn_segments_decode(struct rt_bytes bytes, struct rt_arena *arena,
     segments->more = NULL;
     segments->more_count = 0;
     segments->last_readable = (struct proto_ml_position){-1, -1};
-    if (has_value(&r)) {
+    if (value_branch_read(&r)) {
         segments->more = ids_read(&r, arena, &segments->more_count);
         segments->last_readable = position_read(&r);
     }

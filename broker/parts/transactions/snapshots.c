@@ -44,8 +44,8 @@ void broker_snapshot_space_maybe_free(struct broker_snapshot_space *space) {
     owner_maybe_free(self);
 }
 
-static struct broker_snapshot_space *space_of(struct broker_snapshots *self,
-                                              const struct broker_topic *topic) {
+static struct broker_snapshot_space *namespace_get(struct broker_snapshots *self,
+                                                   const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct broker_snapshot_space *space = NULL;
     size_t size = name->tenant.size + 1 + name->space.size;
@@ -71,7 +71,7 @@ static struct broker_snapshot_space *space_of(struct broker_snapshots *self,
 
 // WRITING
 
-static void put_run(struct rt_task *task) {
+static void put_complete(struct rt_task *task) {
     struct broker_snapshot_put *put = rt_container_of(task, struct broker_snapshot_put, task);
     struct broker_snapshot_space *space = put->space;
     space->sending--;
@@ -83,7 +83,7 @@ static void put_end(struct broker_snapshot_put *put, bool is_stored) {
     rt_buf_fini(&put->key);
     rt_buf_fini(&put->value);
     put->is_stored = is_stored;
-    rt_task_init(&put->task, put_run, "broker.snapshot_stored");
+    rt_task_init(&put->task, put_complete, "broker.snapshot_stored");
     rt_defer(put->space->owner->loop, &put->task);
 }
 
@@ -136,8 +136,8 @@ static void producer_end(struct broker_snapshot_space *space) {
     client_producer_close(space->producer, &space->producer_closed);
 }
 
-static void on_producer(struct client_producer_owner *owner, client_result result,
-                        const char *why) {
+static void on_producer_opened(struct client_producer_owner *owner, client_result result,
+                               const char *why) {
     struct broker_snapshot_space *space =
         rt_container_of(owner, struct broker_snapshot_space, producer_owner);
     if (result)
@@ -159,8 +159,8 @@ static void producer_open(struct broker_snapshot_space *space) {
                                                .type = PROTO_PULSAR_SCHEMA_AVRO,
                                                .properties = properties,
                                                .properties_count = 2};
-    if (!client) return;  // on_client tries again
-    space->producer_owner.opened = on_producer;
+    if (!client) return;  // on_client_changed tries again
+    space->producer_owner.opened = on_producer_opened;
     space->producer =
         client_producer_open(client,
                              &(struct client_producer_options){.topic = space->topic,
@@ -185,7 +185,7 @@ static void put_begin(struct broker_snapshot_space *space, struct rt_bytes key,
 void broker_snapshot_put(struct broker_snapshots *self, const struct broker_topic *topic,
                          struct rt_bytes key, struct rt_bytes record,
                          struct broker_snapshot_put *put) {
-    put_begin(space_of(self, topic), key, record, put);
+    put_begin(namespace_get(self, topic), key, record, put);
 }
 
 static void get_begin(struct broker_snapshot_space *space, struct rt_bytes topic,
@@ -199,7 +199,7 @@ static void get_begin(struct broker_snapshot_space *space, struct rt_bytes topic
 
 void broker_snapshot_get(struct broker_snapshots *self, const struct broker_topic *topic,
                          struct broker_snapshot_get *get) {
-    get_begin(space_of(self, topic), topic->name.full, get);
+    get_begin(namespace_get(self, topic), topic->name.full, get);
 }
 
 // DELETED TOPICS. The snapshot is deleted first and at once, since a new topic of the same name may
@@ -212,7 +212,7 @@ struct removal {
     bool may_have_segments;  // and has not looked for them yet
 };
 
-static void removal_go_on(struct removal *self, bool has_failed) {
+static void removal_continue(struct removal *self, bool has_failed) {
     struct broker_snapshot_space *space = self->put.space;
     const struct rt_bytes topic = rt_buf_bytes(&self->topic);
     bool goes_on = !has_failed && !space->owner->is_closing;
@@ -233,15 +233,15 @@ static void removal_go_on(struct removal *self, bool has_failed) {
 
 static void on_removed(struct broker_snapshot_put *put, bool is_stored) {
     struct removal *self = rt_container_of(put, struct removal, put);
-    if (is_stored) (void)broker_own_segments_written(&self->get.segments);
-    removal_go_on(self, !is_stored);
+    if (is_stored) (void)broker_own_segments_on_written(&self->get.segments);
+    removal_continue(self, !is_stored);
 }
 
 // After a failure there are no segments to delete.
 static void on_listed(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record) {
     (void)err;
     (void)record;
-    removal_go_on(rt_container_of(get, struct removal, get), false);
+    removal_continue(rt_container_of(get, struct removal, get), false);
 }
 
 void broker_snapshot_remove(struct broker_snapshots *self, const struct broker_topic *topic,
@@ -251,17 +251,17 @@ void broker_snapshot_remove(struct broker_snapshots *self, const struct broker_t
     removal->get.done = on_listed;
     removal->may_have_segments = may_have_segments;
     rt_buf_append(&removal->topic, topic->name.full);
-    put_begin(space_of(self, topic), topic->name.full, RT_BYTES(NULL, 0), &removal->put);
+    put_begin(namespace_get(self, topic), topic->name.full, RT_BYTES(NULL, 0), &removal->put);
 }
 
 // ALL NAMESPACES
 
-static void idle_look(struct rt_timer *timer) {
+static void idle_check_fire(struct rt_timer *timer) {
     struct broker_snapshots *self = rt_container_of(timer, struct broker_snapshots, timer);
     uint64_t now_ns = rt_loop_now(self->loop);
     struct broker_snapshot_space *space, *next;
     HASH_ITER (hh, self->spaces, space, next) {
-        broker_snapshot_space_check(space);
+        broker_snapshot_space_check_timeout(space);
         if (!space->peer) {
             puts_fail(space);
             broker_snapshot_space_resume(space);
@@ -276,7 +276,7 @@ static void idle_look(struct rt_timer *timer) {
 }
 
 // The next snapshot uses the new client.
-static void on_client(struct replication_remote_user *user) {
+static void on_client_changed(struct replication_remote_user *user) {
     struct broker_snapshots *self = rt_container_of(user, struct broker_snapshots, user);
     struct broker_snapshot_space *space, *next;
     HASH_ITER (hh, self->spaces, space, next) {
@@ -299,9 +299,9 @@ struct broker_snapshots *broker_snapshots_new(struct broker_topics *topics,
     replication_remotes_configure(self->remotes, config);
     replication_remotes_set_keep_alive(self->remotes, KEEP_ALIVE_MS);
     replication_remotes_serve_own(self->remotes, url, url_tls);
-    self->user.changed = on_client;
+    self->user.changed = on_client_changed;
     replication_remote_join(self->remotes, topics->spaces.cluster, &self->user);
-    rt_timer_init(&self->timer, topics->loop, idle_look, "broker.snapshots");
+    rt_timer_init(&self->timer, topics->loop, idle_check_fire, "broker.snapshots");
     rt_timer_after(&self->timer, LOOK_S * RT_NS_PER_S);
     return self;
 }
@@ -315,7 +315,7 @@ void broker_snapshots_stop(struct broker_common *common) {
     HASH_ITER (hh, self->spaces, space, next) {
         producer_end(space);
         if (!space->producer) puts_fail(space);
-        broker_snapshot_space_check(space);
+        broker_snapshot_space_check_timeout(space);
         if (space->is_waiting)
             broker_snapshot_space_resume(space);  // may free it
         else

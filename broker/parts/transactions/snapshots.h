@@ -104,7 +104,7 @@ void broker_snapshots_stop(struct broker_common *common);
 // snapshot_reading.c: answers the requests in `next_gets`.
 void broker_snapshot_space_read(struct broker_snapshot_space *space);
 // Ends a pass that gets no messages any more, so that topics do not wait for it for ever.
-void broker_snapshot_space_check(struct broker_snapshot_space *space);
+void broker_snapshot_space_check_timeout(struct broker_snapshot_space *space);
 // Resumes the requests that wait for a client, or fails them if there still is none.
 void broker_snapshot_space_resume(struct broker_snapshot_space *space);
 // snapshots.c: returns the client, which the namespace holds while it uses it, or NULL if there is

@@ -32,8 +32,8 @@ uint64_t broker_txn_aborted_count(const struct broker_topic *topic);
 void broker_txn_topic_stats(const struct broker_topic *topic, struct broker_txn_stats *stats);
 // Returns false if the topic does not know the transaction. Sets `first` to the position of its
 // first message, or to -1:-1 if that is not known any more.
-bool broker_txn_on_topic(const struct broker_topic *topic, const struct broker_txn_id *id,
-                         struct proto_ml_position *first, bool *is_aborted);
+bool broker_txn_is_on_topic(const struct broker_topic *topic, const struct broker_txn_id *id,
+                            struct proto_ml_position *first, bool *is_aborted);
 
 struct broker_ack_stats {
     const char *state;
@@ -48,8 +48,8 @@ void broker_txn_ack_stats(const struct broker_subscription *subscription,
 const struct managed_ledger *broker_txn_ack_ledger(const struct broker_subscription *subscription);
 // Returns false if the transaction has acknowledged nothing here. Sets `upto` to its cumulative
 // acknowledgement, or to -1:-1 if it has none.
-bool broker_txn_on_subscription(const struct broker_subscription *subscription,
-                                const struct broker_txn_id *id, struct proto_ml_position *upto);
+bool broker_txn_is_on_subscription(const struct broker_subscription *subscription,
+                                   const struct broker_txn_id *id, struct proto_ml_position *upto);
 // Whether a transaction has acknowledged the message `index` of the entry, or with -1 any of its
 // messages.
 bool broker_txn_holds_entry(const struct broker_subscription *subscription, uint64_t ordinal,

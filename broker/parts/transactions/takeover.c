@@ -13,20 +13,20 @@ struct look {
     void (*found)(struct broker_topic *topic);
 };
 
-static void look_on(struct look *look);
+static void next_record_read(struct look *look);
 
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct look *look = rt_container_of(op, struct look, op);
     struct broker_topic *topic = look->topic;
     rt_arena_clear(&look->arena);
-    if (err == RT_ENOTFOUND && look->next <= BROKER_SNAPSHOT_INDEX) return look_on(look);
+    if (err == RT_ENOTFOUND && look->next <= BROKER_SNAPSHOT_INDEX) return next_record_read(look);
     if (err != RT_ENOTFOUND) look->found(topic);
     rt_arena_fini(&look->arena);
     rt_free(look);
     broker_topic_drop(topic);
 }
 
-static void look_on(struct look *look) {
+static void next_record_read(struct look *look) {
     const struct broker_name *name = &look->topic->name;
     struct rt_buf path = {0};
     rt_buf_print(&path, "/managed-ledgers/%.*s/%.*s/persistent/%s", (int)name->tenant.size,
@@ -37,8 +37,8 @@ static void look_on(struct look *look) {
     rt_buf_fini(&path);
 }
 
-void broker_txn_takeover_look(struct broker_topic *topic,
-                              void (*found)(struct broker_topic *topic)) {
+void broker_txn_takeover_check(struct broker_topic *topic,
+                               void (*found)(struct broker_topic *topic)) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     bool is_empty = broker_ledger_list_last(spans) == broker_ledger_list_first(spans);
     if (is_empty || broker_topic_is_system(topic)) return;
@@ -46,5 +46,5 @@ void broker_txn_takeover_look(struct broker_topic *topic,
     look->topic = topic;
     look->found = found;
     broker_topic_hold(topic);
-    look_on(look);
+    next_record_read(look);
 }

@@ -7,7 +7,7 @@
 
 // Called while the topic is being loaded. Calls `found` if its namespace has snapshots of
 // transactions, or if that cannot be read. Loading waits until this is known.
-void broker_txn_takeover_look(struct broker_topic *topic,
-                              void (*found)(struct broker_topic *topic));
+void broker_txn_takeover_check(struct broker_topic *topic,
+                               void (*found)(struct broker_topic *topic));
 
 #endif

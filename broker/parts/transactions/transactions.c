@@ -66,7 +66,7 @@ static void inquiry_fire(struct rt_timer *timer) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
         // A damaged entry may have been the marker of a commit, which an abort would undo.
         if (count++ == BROKER_TXN_INQUIRIES_MAX || txn->first < self->damaged) break;
-        if (!txn->marker) broker_txn_inquire(topic, NULL, &txn->id, &txn->age);
+        if (!txn->marker) broker_txn_inquire_if_due(topic, NULL, &txn->id, &txn->age);
     }
     if (self->reported == oldest->first || age_ms(self, oldest) < REPORT_MS) return;
     self->reported = oldest->first;
@@ -84,7 +84,7 @@ void broker_txn_confirm_open(struct broker_topics *topics, const char *name,
     struct broker_txn_buffer *self = topic ? buffer_find(topic) : NULL;
     if (!self || !self->has_doubts || topic->state != BROKER_TOPIC_READY) return;
     if (broker_txn_find(self, id)) return;
-    (void)broker_txn_add(self, id);
+    (void)broker_txn_get_or_add(self, id);
     broker_topic_resume(topic);
 }
 
@@ -102,7 +102,7 @@ static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     return self;
 }
 
-static void taken_over(struct broker_topic *topic) {
+static void on_takeover_found(struct broker_topic *topic) {
     buffer_add(topic)->is_taken_over = true;
 }
 
@@ -118,9 +118,10 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (managed_ledger_is_shadow(topic->log)) return;
     if (!topic->settings.transacts && broker_txn_was_used(topic)) return markers_keep(topic);
     if (!topic->settings.transacts && managed_ledger_spans(topic->log)->count > 1)
-        broker_txn_takeover_look(topic, markers_keep);
+        broker_txn_takeover_check(topic, markers_keep);
     if (!topic->settings.transacts) return;
-    if (!broker_txn_start_read(topic, &start)) return broker_txn_takeover_look(topic, taken_over);
+    if (!broker_txn_start_read(topic, &start))
+        return broker_txn_takeover_check(topic, on_takeover_found);
     struct broker_txn_buffer *self = buffer_add(topic);
     self->is_wanted = self->is_known = self->is_prepared = true;
     self->has_start = self->has_put = true;
@@ -135,13 +136,14 @@ static void on_settings_change(struct broker_topic *topic) {
     if (self && self->is_taken_over) broker_txn_buffer_advance(self);
 }
 
-static void txns_enlist(struct broker_topic *topic) {
+static void buffer_add_if_needed(struct broker_topic *topic) {
     if (topic->settings.transacts && !buffer_find(topic)) (void)buffer_add(topic);
 }
 
 // PUBLISHING
 
-static struct broker_txn **note_of(struct broker_part *part, struct broker_publish *publish) {
+static struct broker_txn **publish_txn_slot(struct broker_part *part,
+                                            struct broker_publish *publish) {
     return broker_publish_note(part, publish);
 }
 
@@ -178,25 +180,25 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     if (broker_txn_presence(part->topic, &facts->txn) == BROKER_TXN_ENDED)
         return refuse(publish, "The transaction has ended");
     if (!txn && broker_txn_is_over(self->highest_forgotten, &facts->txn) &&
-        broker_txn_inquire_now(part->topic, NULL, &facts->txn)) {
+        broker_txn_inquiry_send(part->topic, NULL, &facts->txn)) {
         self->has_doubts = true;
         broker_txn_inquiry_arm(part->topic, &self->inquiry);
         return BROKER_PUBLISH_WAIT;
     }
-    txn = broker_txn_add(self, &facts->txn);
+    txn = broker_txn_get_or_add(self, &facts->txn);
     txn->sends++;
-    *note_of(part, publish) = txn;
+    *publish_txn_slot(part, publish) = txn;
     return BROKER_PUBLISH_CONTINUE;
 }
 
 static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_txn_buffer *self = buffer_of(part);
-    struct broker_txn *txn = *note_of(part, publish);
+    struct broker_txn *txn = *publish_txn_slot(part, publish);
     if (!txn) return;
-    *note_of(part, publish) = NULL;
+    *publish_txn_slot(part, publish) = NULL;
     txn->sends--;
     if (err) return broker_txn_maybe_forget(self, txn);
-    broker_txn_message(self, txn, publish->add.ordinal);
+    broker_txn_record_message(self, txn, publish->add.ordinal);
     broker_txn_buffer_update(self);
 }
 
@@ -248,7 +250,7 @@ enum broker_dispatch_decision broker_txn_decision(struct broker_topic *topic,
             rt_log_info("broker", "reads how the transactions of a topic ended topic=%s",
                         topic->full);
         if (!self) self = buffer_add(topic);
-        if (broker_txn_buffer_search(self)) return BROKER_DISPATCH_WAIT;
+        if (broker_txn_buffer_seek_snapshot(self)) return BROKER_DISPATCH_WAIT;
         bool needs_all = transacts && !self->known_from;
         broker_txn_replay(self, needs_all ? broker_ledger_list_first(spans) + 1 : entry->ordinal);
         return BROKER_DISPATCH_WAIT;
@@ -315,7 +317,7 @@ static void on_ledger_rollover(struct broker_topic *topic) {
 
 static void on_periodic_check(struct broker_part *part) {
     struct broker_txn_buffer *self = buffer_of(part);
-    broker_txn_buffer_trimmed(self);
+    broker_txn_buffer_on_trimmed(self);
     // The next snapshot deletes the segments of trimmed transactions.
     if (self->segmented_from &&
         self->segmented_from <= broker_ledger_list_first(managed_ledger_spans(part->topic->log)))
@@ -389,8 +391,8 @@ uint64_t broker_txn_aborted_count(const struct broker_topic *topic) {
     return count;
 }
 
-bool broker_txn_on_topic(const struct broker_topic *topic, const struct broker_txn_id *id,
-                         struct proto_ml_position *first, bool *is_aborted) {
+bool broker_txn_is_on_topic(const struct broker_topic *topic, const struct broker_txn_id *id,
+                            struct proto_ml_position *first, bool *is_aborted) {
     const struct broker_txn_buffer *self = buffer_find(topic);
     const struct broker_txn *txn = self ? broker_txn_find(self, id) : NULL;
     uint64_t ordinal = self ? broker_txn_outcome_unknown_from(self, id) : 0;
@@ -414,7 +416,7 @@ const struct broker_part_kind broker_part_transactions = {
     .on_topic_load = on_topic_load,
     .on_settings_change = on_settings_change,
     .on_ledger_rollover = on_ledger_rollover,
-    .before_txn_publish = txns_enlist,
+    .before_txn_publish = buffer_add_if_needed,
     .filter_entry = txns_see,
     .on_topic_close = on_topic_close,
     .destroy = destroy,

@@ -25,7 +25,7 @@ enum broker_audience broker_audience_of(const struct broker_subscription *subscr
                                                       : BROKER_AUDIENCE_PULSAR;
 }
 
-static struct rt_bytes without(struct rt_bytes text, const char *prefix) {
+static struct rt_bytes without_prefix(struct rt_bytes text, const char *prefix) {
     return rt_bytes_starts_with(text, rt_bytes_of(prefix)) ? rt_bytes_skip(text, strlen(prefix))
                                                            : text;
 }
@@ -47,12 +47,12 @@ void broker_audience_name(const struct broker_subscription *subscription, struct
     case BROKER_AUDIENCE_KAFKA_GROUP:
     case BROKER_AUDIENCE_ROCKETMQ_GROUP: return rt_buf_append(name, broker_mirror_group_name(own));
     case BROKER_AUDIENCE_POP_GROUP:
-        return rt_buf_append(name, without(own, BROKER_POP_GROUP_PREFIX));
+        return rt_buf_append(name, without_prefix(own, BROKER_POP_GROUP_PREFIX));
     case BROKER_AUDIENCE_SHARE_GROUP:
-        return rt_buf_append(name, without(own, BROKER_SHARE_GROUP_PREFIX));
+        return rt_buf_append(name, without_prefix(own, BROKER_SHARE_GROUP_PREFIX));
     case BROKER_AUDIENCE_AMQP_QUEUE:
-        return queue_name_append(without(subscription->topic->name.local, BROKER_QUEUE_NAME_PREFIX),
-                                 name);
+        return queue_name_append(
+            without_prefix(subscription->topic->name.local, BROKER_QUEUE_NAME_PREFIX), name);
     case BROKER_AUDIENCE_MQTT_GROUP: {
         const char *number = strchr(subscription->name, BROKER_DEPENDENT_SIGN);
         return rt_buf_print(name, "$share%s", number + strcspn(number, "/"));

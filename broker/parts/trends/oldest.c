@@ -59,7 +59,7 @@ static uint64_t last_of(const struct broker_subscription *subscription) {
 }
 
 // Returns NULL unless the subscription that has asked for the search is still there.
-static struct broker_subscription *asker_of(const struct search *search) {
+static struct broker_subscription *subscription_of(const struct search *search) {
     struct broker_topic *topic = broker_topic_find(search->topics, rt_bytes_of(search->topic));
     if (!topic || topic->state != BROKER_TOPIC_READY) return NULL;
     struct broker_subscription *found =
@@ -72,7 +72,7 @@ static void searches_advance(struct searches *self);
 static void on_found(struct broker_offset_query *query, rt_err err) {
     struct search *search = rt_container_of(query, struct search, query);
     struct searches *self = searches_of(search->topics);
-    const struct broker_subscription *subscription = self ? asker_of(search) : NULL;
+    const struct broker_subscription *subscription = self ? subscription_of(search) : NULL;
     if (subscription && err)
         *result_of(subscription) = (struct broker_sampled_oldest){0};
     else if (subscription)
@@ -98,14 +98,14 @@ static void search_start(struct search *search, const struct broker_subscription
                      .reads_uncommitted = true,
                      .dates_next_record = true},
         .done = on_found};
-    broker_offsets_ask(topic, &search->query);
+    broker_offsets_query(topic, &search->query);
 }
 
 static void searches_advance(struct searches *self) {
     while (self->running < SEARCHES_MAX && !rt_list_is_empty(&self->waiting)) {
         struct search *search =
             rt_container_of(rt_list_pop_front(&self->waiting), struct search, link);
-        const struct broker_subscription *subscription = asker_of(search);
+        const struct broker_subscription *subscription = subscription_of(search);
         self->running += subscription != NULL;
         if (subscription)
             search_start(search, subscription);

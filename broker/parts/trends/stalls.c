@@ -17,7 +17,7 @@ static uint64_t progress_of(const struct broker_subscription *subscription) {
     return last - broker_subscription_backlog(subscription) - out->expired.count + out->acked.count;
 }
 
-static bool needs_help(enum broker_block block) {
+static bool needs_operator(enum broker_block block) {
     return block == BROKER_BLOCK_NO_CONSUMERS || block == BROKER_BLOCK_NO_OWNER ||
            block == BROKER_BLOCK_LOST || block == BROKER_BLOCK_UNREADABLE ||
            block == BROKER_BLOCK_ABSENT || block == BROKER_BLOCK_MOVE_STUCK;
@@ -29,7 +29,7 @@ static bool is_intended(enum broker_block block) {
 }
 
 // A consumer cannot commit the records of an open transaction, and need not commit its marker.
-static enum broker_block group_obstacle(const struct broker_subscription *mirror) {
+static enum broker_block group_block_reason(const struct broker_subscription *mirror) {
     const struct broker_mirror_state state = broker_mirror_state(mirror);
     struct broker_offset_bounds bounds;
     struct broker_oldest oldest;
@@ -40,9 +40,9 @@ static enum broker_block group_obstacle(const struct broker_subscription *mirror
 }
 
 // Returns what the due messages wait for, or BROKER_GOES_ON if none is due.
-static enum broker_block obstacle_of(const struct broker_subscription *subscription) {
+static enum broker_block block_reason_of(const struct broker_subscription *subscription) {
     struct broker_blocked_reason whys[BROKER_WHYS_MAX];
-    if (subscription->is_mirror) return group_obstacle(subscription);
+    if (subscription->is_mirror) return group_block_reason(subscription);
     size_t count = broker_subscription_blocked_reason(subscription, whys);
     for (size_t i = 0; i < count; i++) {
         if (whys[i].block == BROKER_GOES_ON) return BROKER_BLOCK_NOT_ACKED;
@@ -55,7 +55,7 @@ void broker_stall_sample(struct broker_subscription *subscription) {
     const enum broker_audience audience = broker_audience_of(subscription);
     if (audience == BROKER_AUDIENCE_BROKER) return;
     bool is_due = (subscription->consumer_count || audience != BROKER_AUDIENCE_PULSAR) &&
-                  obstacle_of(subscription) != BROKER_GOES_ON;
+                  block_reason_of(subscription) != BROKER_GOES_ON;
     if (!is_due && !subscription->out) return;
     union broker_sampled *seen =
         broker_traffic_sampled(broker_traffic_of(&subscription->out, subscription->topic));
@@ -72,7 +72,7 @@ uint64_t broker_stall_seconds(const struct broker_subscription *subscription) {
     const union broker_sampled *seen = broker_traffic_sampled(subscription->out);
     uint64_t since_ns = seen->subscription.stalled_since_ns;
     if (!since_ns || seen->subscription.progress != progress_of(subscription) ||
-        (subscription->is_mirror && group_obstacle(subscription) == BROKER_GOES_ON))
+        (subscription->is_mirror && group_block_reason(subscription) == BROKER_GOES_ON))
         return 0;
     return (rt_loop_now(subscription->topic->loop) - since_ns) / RT_NS_PER_S;
 }
@@ -91,8 +91,9 @@ static bool is_unread_queue(const struct broker_subscription *subscription,
 enum broker_block broker_stall_reason(const struct broker_subscription *subscription) {
     if (!subscription->cursor || !broker_subscription_backlog(subscription)) return BROKER_GOES_ON;
     if (broker_audience_of(subscription) == BROKER_AUDIENCE_BROKER) return BROKER_GOES_ON;
-    enum broker_block block = obstacle_of(subscription);
+    enum broker_block block = block_reason_of(subscription);
     uint64_t timeout_s = subscription->is_mirror ? BROKER_COMMIT_STALL_S : BROKER_STALL_S;
-    if (!needs_help(block) && broker_stall_seconds(subscription) < timeout_s) return BROKER_GOES_ON;
+    if (!needs_operator(block) && broker_stall_seconds(subscription) < timeout_s)
+        return BROKER_GOES_ON;
     return is_unread_queue(subscription, block) ? BROKER_BLOCK_NO_CONSUMERS : block;
 }

@@ -43,7 +43,8 @@ static struct broker_sampled_count tail_of(const struct broker_subscription *sub
 
 // Estimates the number of messages in the last `entries` entries. An entry before the tail counts
 // as one message.
-static uint64_t estimate(const struct broker_subscription *subscription, uint64_t entries) {
+static uint64_t messages_estimate(const struct broker_subscription *subscription,
+                                  uint64_t entries) {
     const struct broker_sampled_count tail = tail_of(subscription);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     uint64_t taken = broker_batch_acks_first_left(broker_acks_batch(acks, acks->done + 1));
@@ -58,7 +59,7 @@ uint64_t broker_waiting_count(const struct broker_subscription *subscription) {
     const enum broker_audience audience = broker_audience_of(subscription);
     const uint64_t entries = broker_subscription_backlog(subscription);
     struct broker_offset_bounds bounds;
-    if (entries && is_estimated(audience)) return estimate(subscription, entries);
+    if (entries && is_estimated(audience)) return messages_estimate(subscription, entries);
     if (!broker_audience_commits(audience)) return entries;
     const int64_t offset = broker_mirror_state(subscription).offset;
     if (offset < 0 || !broker_offsets_bounds(subscription->topic, &bounds)) return entries;

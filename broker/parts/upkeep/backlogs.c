@@ -66,8 +66,8 @@ static uint64_t slowest_local(const struct broker_topic *topic) {
     for (const struct broker_subscription *item = topic->subscriptions; item;
          item = item->hh.next) {
         bool follows = topic->settings.replicates && !item->consumer_count &&
-                       replication_position_travels(item);
-        if (broker_subscription_only_shows(item)) continue;
+                       replication_position_is_replicated(item);
+        if (broker_subscription_is_display_only(item)) continue;
         uint64_t own = broker_subscription_acks(item)->done;
         if (item->cursor && !item->is_system && !follows && own < done) done = own;
     }
@@ -165,7 +165,7 @@ static struct broker_search search_end(struct backlog *self) {
     return found;
 }
 
-static void on_aged(struct broker_search *search) {
+static void on_age_searched(struct broker_search *search) {
     struct broker_topic *topic = search->topic;
     struct backlog *self = backlog_of(topic);
     const struct broker_search found = search_end(self);
@@ -177,12 +177,12 @@ static void on_aged(struct broker_search *search) {
     quotas_enforce(topic);
 }
 
-static uint64_t ago_ms(const struct broker_topic *topic, uint64_t seconds) {
+static uint64_t cutoff_ms(const struct broker_topic *topic, uint64_t seconds) {
     uint64_t now_ms = broker_stats_now_ms(topic->topics);
     return seconds < now_ms / 1000 ? now_ms - seconds * 1000 : 0;
 }
 
-static void ages_look_at(struct broker_topic *topic) {
+static void age_quota_check(struct broker_topic *topic) {
     bool has_quota = topic->settings.quota_s >= 0 && !broker_topic_is_system(topic) &&
                      !topic->settings.ignores_quotas;
     if (!has_quota) aged_clear(topic);
@@ -190,28 +190,29 @@ static void ages_look_at(struct broker_topic *topic) {
     // Without eviction it only matters whether there is an old message.
     bool evicts = topic->settings.quota_s_policy == BROKER_QUOTA_EVICT;
     broker_search_older_locally(topic, search_new(topic), broker_topic_slowest_durable(topic),
-                                ago_ms(topic, (uint64_t)topic->settings.quota_s), !evicts, on_aged);
+                                cutoff_ms(topic, (uint64_t)topic->settings.quota_s), !evicts,
+                                on_age_searched);
 }
 
-static void on_expired(struct broker_search *search) {
+static void on_ttl_searched(struct broker_search *search) {
     struct broker_topic *topic = search->topic;
     const struct broker_search found = search_end(backlog_of(topic));
     if (topic->state != BROKER_TOPIC_READY) return;
     broker_topic_expire_by_ttl(topic, found.from, found.ordinal);
-    ages_look_at(topic);
+    age_quota_check(topic);
 }
 
-void broker_backlog_look_at(struct broker_topic *topic) {
+void broker_backlog_check(struct broker_topic *topic) {
     const struct backlog *self = backlog_of(topic);
     if (self && self->search) return;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     uint64_t done = broker_topic_slowest_durable(topic);
     if (done >= last) return aged_clear(topic);
-    if (!topic->settings.ttl_s || broker_topic_is_system(topic)) return ages_look_at(topic);
+    if (!topic->settings.ttl_s || broker_topic_is_system(topic)) return age_quota_check(topic);
     done = broker_topic_slowest_with_ttl(topic);
-    if (done >= last) return ages_look_at(topic);
+    if (done >= last) return age_quota_check(topic);
     broker_search_older_locally(topic, search_new(topic), done,
-                                ago_ms(topic, topic->settings.ttl_s), 0, on_expired);
+                                cutoff_ms(topic, topic->settings.ttl_s), 0, on_ttl_searched);
 }
 
 const struct broker_part_kind broker_part_backlogs = {

@@ -121,7 +121,7 @@ static void topic_delete(struct broker_topic *topic) {
 
 // Returns true once `is_so` has been true for `seconds`. `since_ns` holds when that began, and is
 // NULL if it was never true.
-static bool has_been(bool is_so, uint64_t *since_ns, uint64_t now_ns, uint64_t seconds) {
+static bool has_held_for(bool is_so, uint64_t *since_ns, uint64_t now_ns, uint64_t seconds) {
     if (!since_ns) return false;
     if (!is_so) *since_ns = 0;
     if (is_so && *since_ns == 0) *since_ns = now_ns;
@@ -153,7 +153,7 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
                          !(subscription->cursor && queue_holder_is_needed(subscription)) &&
                          !rt_bytes_equal(rt_bytes_of(subscription->name),
                                          RT_BYTES_LITERAL(BROKER_UNSENT_SUBSCRIPTION));
-        if (!has_been(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
+        if (!has_held_for(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
         rt_log_info("broker", "unused subscription deleted topic=%s subscription=%s", topic->full,
                     subscription->name);
         broker_topic_unsubscribe(subscription, NULL);
@@ -162,7 +162,7 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
 
 // Returns the place that stores since when the topic is unused, or NULL if it never was and is not
 // now.
-static uint64_t *idle_since(struct broker_topic *topic, bool is_idle) {
+static uint64_t *idle_since_slot(struct broker_topic *topic, bool is_idle) {
     struct broker_part *part = broker_part_of(topic, &broker_part_idle);
     if (part) return &rt_container_of(part, struct idle, part)->since_ns;
     if (!is_idle) return NULL;
@@ -172,7 +172,7 @@ static uint64_t *idle_since(struct broker_topic *topic, bool is_idle) {
 }
 
 void broker_idle_reset(struct broker_topic *topic) {
-    uint64_t *since_ns = idle_since(topic, false);
+    uint64_t *since_ns = idle_since_slot(topic, false);
     if (since_ns) *since_ns = 0;
 }
 
@@ -196,23 +196,23 @@ static uint64_t idle_max_s(const struct broker_topic *topic) {
     return retention_s > topic->settings.idle_s ? retention_s : topic->settings.idle_s;
 }
 
-static bool is_due(struct broker_topic *topic) {
+static bool is_deletion_due(struct broker_topic *topic) {
     bool is_idle = is_unused(topic) && is_deletable(topic);
-    return has_been(is_idle, idle_since(topic, is_idle), rt_loop_now(topic->loop),
-                    idle_max_s(topic));
+    return has_held_for(is_idle, idle_since_slot(topic, is_idle), rt_loop_now(topic->loop),
+                        idle_max_s(topic));
 }
 
 // After an error the next round searches again.
-static void on_records_sought(struct broker_topic *topic, rt_err err) {
+static void on_records_searched(struct broker_topic *topic, rt_err err) {
     struct broker_part *part = broker_part_of(topic, &broker_part_idle);
     rt_container_of(part, struct idle, part)->has_records = err == RT_OK;
-    if (err == RT_ENOTFOUND && is_due(topic)) topic_delete(topic);
+    if (err == RT_ENOTFOUND && is_deletion_due(topic)) topic_delete(topic);
 }
 
-void broker_idle_look_at(struct broker_topic *topic) {
-    if (!is_due(topic)) return subscriptions_expire(topic, rt_loop_now(topic->loop));
+void broker_idle_check(struct broker_topic *topic) {
+    if (!is_deletion_due(topic)) return subscriptions_expire(topic, rt_loop_now(topic->loop));
     if (!needs_to_be_bare(topic)) return topic_delete(topic);
-    broker_topic_records_find(topic, on_records_sought);
+    broker_topic_records_find(topic, on_records_searched);
 }
 
 const struct broker_part_kind broker_part_idle = {

@@ -24,7 +24,7 @@ static void sweep_end(struct broker_orphans *self, rt_err err) {
         rt_log_warn("orphans", "the search for orphaned ledgers ended early err=%s",
                     rt_err_name(err));
     broker_ordinal_set_clear(&sweep->named);
-    broker_suspects_turn(&sweep->suspects);
+    broker_suspects_end_sweep(&sweep->suspects);
     self->swept(self);
 }
 
@@ -72,7 +72,7 @@ static void on_locator_deleted(struct meta_record_op *op, rt_err err) {
                        on_schema_folder_deleted);
 }
 
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     const struct broker_orphan_ledgers *sweep = &self->ledgers;
     char id[BROKER_STORE_ID_SIZE];
@@ -85,13 +85,13 @@ static void on_root(struct meta_record_op *op, rt_err err) {
                        sweep->locator_version, on_locator_deleted);
 }
 
-static void on_guard(struct broker_kept_guard *guard, bool spares) {
+static void on_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     if (spares || !broker_suspects_add(&sweep->suspects, sweep->id)) return ledger_next(self);
     if (!self->are_remote || self->deletes_remote)
         return meta_record_stat(self->context->records, &self->record,
-                                rt_bytes_of(BROKER_TOPICS_ROOT), on_root);
+                                rt_bytes_of(BROKER_TOPICS_ROOT), on_root_read);
     rt_log_info("orphans",
                 "an orphaned ledger stays, since geminga.orphanSweepDeletesRemoteLedgers is off "
                 "ledger=%" PRId64 " record=%s",
@@ -100,7 +100,7 @@ static void on_guard(struct broker_kept_guard *guard, bool spares) {
 }
 
 static void orphan_found(struct broker_orphans *self) {
-    broker_kept_guard_ask(&self->guard, self->ledgers.origin.path, false, on_guard);
+    broker_kept_guard_check(&self->guard, self->ledgers.origin.path, false, on_guard_verdict);
 }
 
 // THE RECORD: rules 2 and 3. Each of these functions returns true if it cannot tell.
@@ -114,7 +114,8 @@ rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_
 }
 
 // The bookies' copy of a released ledger (managed_ledger_release) does not count as named.
-static void rows_note(struct broker_orphan_ledgers *sweep, const struct proto_ml_info *rows) {
+static void used_ledgers_record(struct broker_orphan_ledgers *sweep,
+                                const struct proto_ml_info *rows) {
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *item = &rows->ledgers[i];
         if (item->offload.complete && item->offload.bookkeeper_deleted) continue;
@@ -125,22 +126,22 @@ static void rows_note(struct broker_orphan_ledgers *sweep, const struct proto_ml
 }
 
 // Returns whether the topic's record may name the ledger. Sets `is_paged` if only a page can tell.
-static bool topic_names(struct broker_orphans *self) {
+static bool topic_uses_ledger(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     struct broker_log_record record;
     if (broker_record_decode(self->record.data, &self->arena, &record)) return true;
-    rows_note(sweep, &record.info);
+    used_ledgers_record(sweep, &record.info);
     sweep->is_paged = broker_directory_find(&record.directory, sweep->id) != NULL;
     return sweep->is_named || sweep->is_paged;
 }
 
-static bool cursor_names(struct broker_orphans *self) {
+static bool cursor_uses_ledger(struct broker_orphans *self) {
     struct proto_ml_cursor cursor = {0};
     return broker_orphans_decode(self, &proto_ml_cursor_message, &cursor) ||
            cursor.cursor_ledger == self->ledgers.id;
 }
 
-static bool locator_names(struct broker_orphans *self) {
+static bool locator_uses_ledger(struct broker_orphans *self) {
     struct proto_schema_locator locator = {0};
     if (proto_pb_decode(&proto_schema_locator_message, self->record.data, &self->arena, &locator))
         return true;
@@ -151,7 +152,7 @@ static bool locator_names(struct broker_orphans *self) {
 }
 
 // Whether a property of the topic has the id in its list of numbers.
-static bool property_names(struct broker_orphans *self) {
+static bool property_uses_ledger(struct broker_orphans *self) {
     struct broker_log_record record;
     if (broker_record_decode(self->record.data, &self->arena, &record)) return true;
     const char *id = rt_arena_print(&self->arena, ",%" PRId64 ",", self->ledgers.id);
@@ -166,7 +167,7 @@ static bool property_names(struct broker_orphans *self) {
 }
 
 // The record of a cursor that has a ledger may lag behind that ledger.
-static bool compaction_cursor_names(struct broker_orphans *self) {
+static bool compaction_cursor_uses_ledger(struct broker_orphans *self) {
     struct proto_ml_cursor cursor = {0};
     if (broker_orphans_decode(self, &proto_ml_cursor_message, &cursor) || cursor.cursor_ledger >= 0)
         return true;
@@ -181,15 +182,15 @@ static bool is_component(const struct broker_orphans *self, const char *name) {
                           rt_bytes_of(name));
 }
 
-static bool record_names(struct broker_orphans *self) {
+static bool record_uses_ledger(struct broker_orphans *self) {
     const struct broker_orphan_ledgers *sweep = &self->ledgers;
     if (is_component(self, "delayed-index-bucket") || is_component(self, "compacted-ledger"))
-        return property_names(self);
+        return property_uses_ledger(self);
     if (sweep->origin.version == MANAGED_ORIGIN_ANY_VERSION) return true;
-    if (is_component(self, "schema")) return locator_names(self);
+    if (is_component(self, "schema")) return locator_uses_ledger(self);
     if (!is_component(self, "managed-ledger")) return true;
-    return managed_custom_value(sweep->metadata, "pulsar/cursor").size ? cursor_names(self)
-                                                                       : topic_names(self);
+    return managed_custom_value(sweep->metadata, "pulsar/cursor").size ? cursor_uses_ledger(self)
+                                                                       : topic_uses_ledger(self);
 }
 
 // FURTHER RECORDS: a page, and those for a compacted ledger and for the first version of a schema
@@ -204,7 +205,7 @@ static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_
 }
 
 static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
-    rows_note(&orphans_of_walk(walk)->ledgers, rows);
+    used_ledgers_record(&orphans_of_walk(walk)->ledgers, rows);
 }
 
 static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
@@ -214,7 +215,7 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
     orphan_found(self);
 }
 
-static void page_read(struct broker_orphans *self) {
+static void pages_walk_start(struct broker_orphans *self) {
     self->awaits = BROKER_ORPHANS_AT_WALK;
     self->walk = (struct broker_ledger_walk){.records = self->context->records,
                                              .path = self->ledgers.origin.path,
@@ -226,7 +227,7 @@ static void page_read(struct broker_orphans *self) {
 
 static void on_compaction_cursor(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
-    if (self->closed || (err ? err != RT_ENOTFOUND : compaction_cursor_names(self)))
+    if (self->closed || (err ? err != RT_ENOTFOUND : compaction_cursor_uses_ledger(self)))
         return ledger_next(self);
     orphan_found(self);
 }
@@ -269,8 +270,8 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     const struct managed_origin *origin = &self->ledgers.origin;
     if (self->closed || (err ? err != RT_ENOTFOUND : op->version == origin->version))
         return ledger_next(self);
-    bool is_named = !err && record_names(self);
-    if (self->ledgers.is_paged) return page_read(self);
+    bool is_named = !err && record_uses_ledger(self);
+    if (self->ledgers.is_paged) return pages_walk_start(self);
     if (origin->version == MANAGED_ORIGIN_NO_RECORD && (err || is_named))
         return namespace_read(self, err ? -1 : op->version);
     if (is_named) return ledger_next(self);

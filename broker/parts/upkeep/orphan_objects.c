@@ -115,12 +115,12 @@ static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_in
     }
 }
 
-static void on_guard(struct broker_kept_guard *guard, bool spares) {
+static void on_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     (spares ? self->objects.go_on : erase_next)(self);
 }
 
-static void on_topic(struct broker_ledger_walk *walk, rt_err err) {
+static void on_topic_walked(struct broker_ledger_walk *walk, rt_err err) {
     struct broker_orphans *self = orphans_of_walk(walk);
     struct broker_orphan_objects *sweep = &self->objects;
     self->awaits = BROKER_ORPHANS_AT_RECORD;
@@ -131,7 +131,7 @@ static void on_topic(struct broker_ledger_walk *walk, rt_err err) {
     sweep->is_pending &= *version && walk->version == strtol(version, NULL, 10);
     sweep->has_failed = false;
     sweep->next = 0;
-    broker_kept_guard_ask(&self->guard, sweep->topic_path, true, on_guard);
+    broker_kept_guard_check(&self->guard, sweep->topic_path, true, on_guard_verdict);
 }
 
 // Returns "tenant/namespace" of a topic's record; empty: it is no such path.
@@ -165,7 +165,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
                                              .path = sweep->topic_path,
                                              .wants = page_is_wanted,
                                              .visit = rows_visit,
-                                             .done = on_topic};
+                                             .done = on_topic_walked};
     broker_ledger_walk_start(&self->walk);
 }
 
@@ -218,8 +218,8 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     intent_next(self);
 }
 
-const char *broker_orphan_path_take(struct rt_arena *arena, struct rt_bytes parent,
-                                    struct broker_orphan_names *names) {
+const char *broker_orphan_path_pop(struct rt_arena *arena, struct rt_bytes parent,
+                                   struct broker_orphan_names *names) {
     struct rt_bytes name = names->items[--names->count];
     return rt_arena_print(arena, "%.*s/%.*s", (int)parent.size, (const char *)parent.data,
                           (int)name.size, (const char *)name.data);
@@ -232,10 +232,10 @@ static void intent_next(struct broker_orphans *self) {
     if (self->closed || (!sweep->intents.count && !sweep->folders.count)) return sweep_end(self);
     if (sweep->intents.count) {
         sweep->path =
-            rt_bytes_of(broker_orphan_path_take(&self->arena, sweep->folder, &sweep->intents));
+            rt_bytes_of(broker_orphan_path_pop(&self->arena, sweep->folder, &sweep->intents));
         return meta_record_read(records, &self->record, sweep->path, &self->arena, NULL, on_intent);
     }
-    sweep->folder = rt_bytes_of(broker_orphan_path_take(
+    sweep->folder = rt_bytes_of(broker_orphan_path_pop(
         &sweep->listing, rt_bytes_of(MANAGED_INTENTS_PATH), &sweep->folders));
     meta_record_list(records, &self->record, sweep->folder, &sweep->listing, NULL, on_listed);
 }

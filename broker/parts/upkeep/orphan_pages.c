@@ -35,7 +35,7 @@ static void on_policy(struct meta_record_op *op, rt_err err) {
 
 // Keeps pages that are older than the root of all topics, since they are what is left of lost
 // metadata. Compares zxids, not times, since the pages may come from a cluster with another clock.
-static void on_root(struct meta_record_op *op, rt_err err) {
+static void on_root_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_pages *sweep = &self->pages;
     struct broker_orphan_objects *objects = &self->objects;
@@ -53,9 +53,9 @@ static bool is_left_behind(const struct broker_orphan_pages *sweep, int64_t made
            sweep->topic_version > broker_page_id_version(sweep->id);
 }
 
-static void root_look(struct broker_orphans *self) {
+static void root_stat(struct broker_orphans *self) {
     meta_record_stat(self->context->records, &self->record, RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
-                     on_root);
+                     on_root_read);
 }
 
 // Pages of version 0 were made from objects that another installation has left. If that was
@@ -69,7 +69,7 @@ static void on_folder(struct meta_record_op *op, rt_err err) {
     for (struct rt_bytes lines = op->data; lines.size && !was_named;)
         was_named = rt_bytes_equal(proto_text_take(&lines, '\n'), name);
     if (!was_named) self->objects.intent = (struct proto_ml_info){0};
-    root_look(self);
+    root_stat(self);
 }
 
 static void on_page(struct meta_record_op *op, rt_err err) {
@@ -86,13 +86,13 @@ static void on_page(struct meta_record_op *op, rt_err err) {
         return page_next(self);
     }
     sweep->made_zxid = op->made_zxid;
-    if (!is_intent || broker_page_id_version(sweep->id) != 0) return root_look(self);
+    if (!is_intent || broker_page_id_version(sweep->id) != 0) return root_stat(self);
     meta_record_follow(self->context->records, op, sweep->folder, &self->arena, NULL, on_folder);
 }
 
 // ONE FOLDER. Its topic's record is read after its children.
 
-static void on_guard(struct broker_kept_guard *guard, bool spares) {
+static void on_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     if (spares) self->pages.children.count = 0;
     page_next(self);
@@ -109,7 +109,7 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) sweep->children.count = 0;
     sweep->directory = record.directory;
     if (self->closed) return page_next(self);
-    broker_kept_guard_ask(&self->guard, sweep->topic_path, true, on_guard);
+    broker_kept_guard_check(&self->guard, sweep->topic_path, true, on_guard_verdict);
 }
 
 static void on_children(struct meta_record_op *op, rt_err err) {
@@ -133,7 +133,7 @@ static bool folder_list(struct broker_orphans *self) {
     broker_pages_folder_parse(sweep->folders.items[sweep->folders.count - 1], &name);
     sweep->topic_path = broker_record_path(rt_buf_bytes(&name), &sweep->folder_arena);
     rt_buf_fini(&name);
-    sweep->folder = rt_bytes_of(broker_orphan_path_take(
+    sweep->folder = rt_bytes_of(broker_orphan_path_pop(
         &sweep->folder_arena, RT_BYTES_LITERAL(BROKER_PAGES_ROOT), &sweep->folders));
     if (proto_zk_path_check(rt_bytes_of(sweep->topic_path))) return false;
     meta_record_list(self->context->records, &self->record, sweep->folder, &sweep->folder_arena,
@@ -147,9 +147,9 @@ static bool folder_list(struct broker_orphans *self) {
 static bool child_read(struct broker_orphans *self) {
     struct broker_orphan_pages *sweep = &self->pages;
     struct rt_bytes child = sweep->children.items[sweep->children.count - 1];
-    const char *path = broker_orphan_path_take(&self->arena, sweep->folder, &sweep->children);
+    const char *path = broker_orphan_path_pop(&self->arena, sweep->folder, &sweep->children);
     if (!broker_page_name_parse(child, &sweep->kind, &sweep->id) ||
-        broker_directory_names(&sweep->directory, sweep->id))
+        broker_directory_has_id(&sweep->directory, sweep->id))
         return false;
     self->objects = (struct broker_orphan_objects){.path = rt_bytes_of(path)};
     meta_record_read(self->context->records, &self->record, self->objects.path, &self->arena, NULL,
@@ -166,7 +166,7 @@ static void page_next(struct broker_orphans *self) {
     }
     rt_arena_fini(&sweep->listing);
     rt_arena_fini(&sweep->folder_arena);
-    broker_suspects_turn(&sweep->suspects);
+    broker_suspects_end_sweep(&sweep->suspects);
     self->swept(self);
 }
 

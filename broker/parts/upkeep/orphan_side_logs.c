@@ -33,7 +33,7 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
 }
 
 // Returns whether a property of the topic names the log's id, and true if it cannot tell.
-static bool topic_names(struct broker_orphans *self, const char *id) {
+static bool topic_uses_side_log(struct broker_orphans *self, const char *id) {
     struct broker_log_record record;
     if (strchr(id, '%') || broker_record_decode(self->record.data, &self->arena, &record))
         return true;
@@ -43,11 +43,12 @@ static bool topic_names(struct broker_orphans *self, const char *id) {
     return false;
 }
 
-static void on_owner(struct meta_record_op *op, rt_err err) {
+static void on_owner_read(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_side_logs *sweep = &self->side_logs;
     const char *colon = id_find(sweep);
-    if (self->closed || (err ? err != RT_ENOTFOUND : !colon || topic_names(self, colon + 1)))
+    if (self->closed ||
+        (err ? err != RT_ENOTFOUND : !colon || topic_uses_side_log(self, colon + 1)))
         return record_next(self);
     if (!broker_suspects_add(&sweep->suspects, path_hash(sweep))) return record_next(self);
     meta_record_delete(self->context->records, op, rt_bytes_of(sweep->path), -1, on_deleted);
@@ -62,9 +63,10 @@ static void owner_read(struct broker_orphans *self) {
         colon ? rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "%.*s/persistent%.*s",
                                (int)(topic - space), space, (int)(colon - topic), topic)
               : rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "%s", space);
-    (broker_suspects_have(&sweep->suspects, path_hash(sweep)) ? meta_record_follow
-                                                              : meta_record_read)(
-        self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL, on_owner);
+    (broker_suspects_have(&sweep->suspects, path_hash(sweep))
+         ? meta_record_follow
+         : meta_record_read)(self->context->records, &self->record, rt_bytes_of(path), &self->arena,
+                             NULL, on_owner_read);
 }
 
 // THE WALK
@@ -102,11 +104,11 @@ static void record_next(struct broker_orphans *self) {
         }
         rt_arena_clear(&self->arena);
         sweep->path =
-            broker_orphan_path_take(&self->arena, rt_bytes_of(folder->path), &folder->left);
+            broker_orphan_path_pop(&self->arena, rt_bytes_of(folder->path), &folder->left);
         if (id_find(sweep)) return owner_read(self);
         if (sweep->depth < BROKER_ORPHANS_DEPTH) return folder_list(self);
     }
-    broker_suspects_turn(&sweep->suspects);
+    broker_suspects_end_sweep(&sweep->suspects);
     self->swept(self);
 }
 

@@ -20,7 +20,7 @@ static const struct {
 
 enum { ROOTS = sizeof(roots) / sizeof(roots[0]), FOLDERS = sizeof(folders) / sizeof(folders[0]) };
 
-static void space_next(struct broker_orphans *self);
+static void namespace_next(struct broker_orphans *self);
 static void record_delete(struct broker_orphans *self);
 
 static struct broker_orphans *orphans_of(struct meta_record_op *op) {
@@ -41,18 +41,18 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     if (!err) rt_log_info("orphans", "deleted an orphaned record record=%s", record_path(self));
     if (self->closed || (err && err != RT_ENOTFOUND) || self->spaces.record++ == FOLDERS)
-        return space_next(self);
+        return namespace_next(self);
     record_delete(self);
 }
 
 // Deletes the local policies only if they are unchanged since the previous sweep, because the
 // namespace may have been created again since it was looked up.
-static void on_local(struct meta_record_op *op, rt_err err) {
+static void on_local_stat(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
-    if (self->closed || err) return space_next(self);
+    if (self->closed || err) return namespace_next(self);
     struct rt_bytes path = rt_bytes_of(record_path(self));
     uint64_t hash = rt_siphash((uint64_t)op->made_zxid, (uint32_t)op->version, path);
-    if (!broker_suspects_add(&self->spaces.suspects, (int64_t)hash)) return space_next(self);
+    if (!broker_suspects_add(&self->spaces.suspects, (int64_t)hash)) return namespace_next(self);
     const struct meta_record_arguments deletion = {META_RECORD_DELETE, path, .version = op->version,
                                                    .made_zxid = op->made_zxid};
     meta_record_change(self->context->records, op, &deletion, on_deleted);
@@ -62,7 +62,7 @@ static void on_local(struct meta_record_op *op, rt_err err) {
 static void record_delete(struct broker_orphans *self) {
     struct rt_bytes path = rt_bytes_of(record_path(self));
     if (self->spaces.record == FOLDERS)
-        return meta_record_stat(self->context->records, &self->record, path, on_local);
+        return meta_record_stat(self->context->records, &self->record, path, on_local_stat);
     meta_record_delete(self->context->records, &self->record, path, 0, on_deleted);
 }
 
@@ -70,7 +70,7 @@ static struct rt_bytes policies_path(struct broker_orphans *self) {
     return rt_bytes_of(rt_arena_print(&self->arena, "/admin/policies%s", self->spaces.space));
 }
 
-static int64_t space_hash(const struct broker_orphan_spaces *sweep) {
+static int64_t namespace_hash(const struct broker_orphan_spaces *sweep) {
     return (int64_t)rt_siphash(0, 0, rt_bytes_of(sweep->space));
 }
 
@@ -79,15 +79,15 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     struct broker_orphan_spaces *sweep = &self->spaces;
     if (self->closed || err != RT_ENOTFOUND ||
         !meta_records_are_current(self->context->records, policies_path(self)) ||
-        !broker_suspects_add(&sweep->suspects, space_hash(sweep)))
-        return space_next(self);
+        !broker_suspects_add(&sweep->suspects, namespace_hash(sweep)))
+        return namespace_next(self);
     sweep->record = 0;
     record_delete(self);
 }
 
-static void policies_look(struct broker_orphans *self) {
+static void policies_check(struct broker_orphans *self) {
     struct meta_records *store = self->context->records;
-    if (!broker_suspects_have(&self->spaces.suspects, space_hash(&self->spaces)))
+    if (!broker_suspects_have(&self->spaces.suspects, namespace_hash(&self->spaces)))
         return meta_record_stat(store, &self->record, policies_path(self), on_policies);
     meta_record_follow(store, &self->record, policies_path(self), &self->arena, NULL, on_policies);
 }
@@ -100,7 +100,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     if (!err)
         *(sweep->tenant_path ? &sweep->names : &sweep->tenants) =
             (struct broker_orphan_names){op->names, op->name_count};
-    space_next(self);
+    namespace_next(self);
 }
 
 static void folder_list(struct broker_orphans *self, const char *path) {
@@ -108,21 +108,21 @@ static void folder_list(struct broker_orphans *self, const char *path) {
                      &self->spaces.listing, NULL, on_listed);
 }
 
-static void space_next(struct broker_orphans *self) {
+static void namespace_next(struct broker_orphans *self) {
     struct broker_orphan_spaces *sweep = &self->spaces;
     rt_arena_clear(&self->arena);
     if (self->closed || (!sweep->names.count && !sweep->tenants.count && sweep->root == ROOTS)) {
         rt_arena_fini(&sweep->listing);
-        broker_suspects_turn(&sweep->suspects);
+        broker_suspects_end_sweep(&sweep->suspects);
         return self->swept(self);
     }
     if (sweep->names.count) {
         const char *tenant = strrchr(sweep->tenant_path, '/');
-        sweep->space = broker_orphan_path_take(&self->arena, rt_bytes_of(tenant), &sweep->names);
-        return policies_look(self);
+        sweep->space = broker_orphan_path_pop(&self->arena, rt_bytes_of(tenant), &sweep->names);
+        return policies_check(self);
     }
     if (sweep->tenants.count) {
-        sweep->tenant_path = broker_orphan_path_take(
+        sweep->tenant_path = broker_orphan_path_pop(
             &sweep->listing, rt_bytes_of(roots[sweep->root - 1]), &sweep->tenants);
         return folder_list(self, sweep->tenant_path);
     }
@@ -134,5 +134,5 @@ static void space_next(struct broker_orphans *self) {
 void broker_orphan_spaces_sweep(struct broker_orphans *self) {
     self->spaces = (struct broker_orphan_spaces){.suspects = self->spaces.suspects};
     self->awaits = BROKER_ORPHANS_AT_RECORD;
-    space_next(self);
+    namespace_next(self);
 }

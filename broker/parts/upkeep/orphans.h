@@ -168,8 +168,8 @@ void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for n
 // Writes the identity of the store, once `record` has found BROKER_TOPICS_ROOT.
 void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]);
 // Removes the last of the names, and returns its path.
-const char *broker_orphan_path_take(struct rt_arena *arena, struct rt_bytes parent,
-                                    struct broker_orphan_names *names);
+const char *broker_orphan_path_pop(struct rt_arena *arena, struct rt_bytes parent,
+                                   struct broker_orphan_names *names);
 // Decodes the record of a cursor, or an intent.
 rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,
                              void *decoded);

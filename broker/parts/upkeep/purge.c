@@ -24,7 +24,7 @@ static void purge_end(struct broker_purge *self, rt_err err) {
     self->done(self, err);
 }
 
-static void ledger_next(struct ledger_store_op *op, rt_err err) {
+static void next_ledger_delete(struct ledger_store_op *op, rt_err err) {
     struct broker_purge *self = rt_container_of(op, struct broker_purge, op);
     if (self->is_canceled) return purge_end(self, RT_ECANCELED);
     if (err && err != RT_ENOTFOUND)
@@ -32,7 +32,7 @@ static void ledger_next(struct ledger_store_op *op, rt_err err) {
                     self->log.ledgers[self->at - 1].id);
     if (self->at == self->log.ledger_count) return purge_end(self, RT_OK);
     ledger_store_delete(self->context->store, op, self->log.ledgers[self->at++].id, -1,
-                        ledger_next);
+                        next_ledger_delete);
 }
 
 // A deletion of objects, which outlives the purge. It is retried after a failure, since the sweep
@@ -78,7 +78,7 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
     if (self->log.ledger_count || self->log.record.info.ledger_count)
         rt_log_info("broker", "purged a deleted topic log=%s", rt_json_text_of(self->kept, "name"));
     objects_erase(self);
-    ledger_next(&self->op, RT_OK);
+    next_ledger_delete(&self->op, RT_OK);
 }
 
 // Removes the record in a commit. A plain deletion would also succeed if its reply is lost and the
@@ -111,7 +111,7 @@ static void intent_store(struct broker_purge *self) {
 }
 
 // If the record cannot be read, its ledgers are left for the collector of orphans.
-static void on_kept(struct meta_record_op *op, rt_err err) {
+static void on_kept_read(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
     self->removal = (struct meta_record_arguments){
@@ -125,7 +125,7 @@ static void on_kept(struct meta_record_op *op, rt_err err) {
 
 void broker_purge_start(struct broker_purge *self) {
     meta_record_read(self->context->records, &self->record, rt_bytes_of(self->path), &self->arena,
-                     NULL, on_kept);
+                     NULL, on_kept_read);
 }
 
 void broker_purge_cancel(struct broker_purge *self) {
@@ -166,7 +166,7 @@ static void round_schedule(struct rounds *self) {
     rt_timer_after(&self->timer, pause_ms * RT_NS_PER_MS);
 }
 
-static void due_next(struct broker_purge *purge, rt_err err) {
+static void next_due_purge(struct broker_purge *purge, rt_err err) {
     struct rounds *self = rt_container_of(purge, struct rounds, purge);
     struct broker_topics *topics = self->common.topics;
     (void)err;  // the next round tries again
@@ -175,7 +175,7 @@ static void due_next(struct broker_purge *purge, rt_err err) {
         *purge = (struct broker_purge){
             .context = &topics->storage->context,
             .path = broker_kept_path(&self->due.items[--self->due.count], &self->arena),
-            .done = due_next};
+            .done = next_due_purge};
         return broker_purge_start(purge);
     }
     rt_arena_fini(&self->arena);
@@ -196,7 +196,7 @@ static bool disks_are_full(const struct managed_context *context) {
 
 // Returns whether all kept logs must be purged because disks are full. Never in the first round:
 // earlier replies of the bookies may be from a time when the disks were full.
-static bool all_give_way(struct rounds *self, size_t logs) {
+static bool disks_full_poll(struct rounds *self, size_t logs) {
     const struct managed_context *context = &self->common.topics->storage->context;
     const bool is_full = logs && self->space_rounds && disks_are_full(context);
     self->space_rounds = logs ? self->space_rounds + 1 : 0;
@@ -263,7 +263,7 @@ static void due_find(struct rounds *self, struct broker_kept_names names) {
             due_add(self, &own[--topic.logs], 1);
         if (topic.logs) all[count++] = (struct candidate){.names = own, .topic = topic};
     }
-    const bool is_full = all_give_way(self, names.count);
+    const bool is_full = disks_full_poll(self, names.count);
     const size_t fitting = is_full ? 0 : fitting_count(all, count);
     if (fitting < count)
         rt_log_warn("broker", "deleted topics are purged early topics=%zu why=\"%s\"",
@@ -276,7 +276,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     self->due.count = 0;
     if (!err && !self->is_stopped)
         due_find(self, broker_kept_names_parse(op->names, op->name_count, &self->arena));
-    due_next(&self->purge, RT_OK);
+    next_due_purge(&self->purge, RT_OK);
 }
 
 static void round_fire(struct rt_timer *timer) {
@@ -310,7 +310,7 @@ void broker_purges_start(struct broker_topics *topics) {
     round_schedule(self);
 }
 
-void broker_purges_hurry(struct broker_topics *topics) {
+void broker_purges_trigger(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &rounds_kind);
     struct rounds *self = common ? rt_container_of(common, struct rounds, common) : NULL;
     if (self && !self->is_running) rt_timer_after(&self->timer, 0);

@@ -35,6 +35,6 @@ void broker_purge_cancel(struct broker_purge *self);
 // exceed the budget of records, and all of them while a bookie's disks are nearly full. Called on
 // one loop.
 void broker_purges_start(struct broker_topics *topics);
-void broker_purges_hurry(struct broker_topics *topics);  // the time may have changed
+void broker_purges_trigger(struct broker_topics *topics);  // the time may have changed
 
 #endif

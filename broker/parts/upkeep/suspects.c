@@ -17,7 +17,7 @@ bool broker_suspects_add(struct broker_suspects *self, int64_t id) {
     return broker_suspects_have(self, id);
 }
 
-void broker_suspects_turn(struct broker_suspects *self) {
+void broker_suspects_end_sweep(struct broker_suspects *self) {
     rt_buf_fini(&self->last);
     *self = (struct broker_suspects){.last = self->found};
     if (self->last.size)

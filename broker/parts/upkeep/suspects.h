@@ -11,7 +11,7 @@ struct broker_suspects {
 bool broker_suspects_have(const struct broker_suspects *self, int64_t id);  // of the last sweep
 // Adds a suspect, and returns whether the last sweep has found it, too.
 bool broker_suspects_add(struct broker_suspects *self, int64_t id);
-void broker_suspects_turn(struct broker_suspects *self);    // at the end of a sweep
+void broker_suspects_end_sweep(struct broker_suspects *self);  // at the end of a sweep
 void broker_suspects_forget(struct broker_suspects *self);  // between sweeps
 
 #endif

@@ -68,15 +68,15 @@ static rt_err grants_remove(struct visit *self) {
 
 // FINDING
 
-static void on_grants_sought(struct meta_record_op *op, rt_err err) {
+static void on_grants_read(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
     visit_end(self, err ? err : grants_remove(self));
 }
 
-static void on_schema_sought(struct meta_record_op *op, rt_err err) {
+static void on_schema_read(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
     if (err != RT_ENOTFOUND) return visit_end(self, err);
-    record_read(self, self->space_path, on_grants_sought);
+    record_read(self, self->space_path, on_grants_read);
 }
 
 void broker_topic_records_find(struct broker_topic *topic,
@@ -86,25 +86,25 @@ void broker_topic_records_find(struct broker_topic *topic,
     self->done = done;
     rt_buf_print(&path, "/schemas/");
     broker_schema_id(&topic->name, &path);
-    record_read(self, rt_buf_bytes(&path), on_schema_sought);
+    record_read(self, rt_buf_bytes(&path), on_schema_read);
     rt_buf_fini(&path);
 }
 
 // DELETING
 
-static void on_space(struct meta_record_op *op, rt_err err);
+static void on_namespace_read(struct meta_record_op *op, rt_err err);
 
 static void on_revoked(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
     if (err == RT_EAGAIN && self->writes < WRITES_MAX)
-        return record_read(self, self->space_path, on_space);
+        return record_read(self, self->space_path, on_namespace_read);
     if (err && err != RT_ENOTFOUND)
         rt_log_warn("broker", "grants of a deleted topic were not deleted topic=%s err=%s",
                     self->topic->full, rt_err_name(err));
     visit_end(self, err);
 }
 
-static void on_space(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct visit *self = rt_container_of(op, struct visit, op);
     self->writes++;
     if (!err) err = grants_remove(self);
@@ -120,7 +120,7 @@ static void on_erased(struct broker_schema_erasing *op, rt_err err) {
         rt_log_warn("broker", "schema of a deleted topic was not deleted topic=%s err=%s",
                     self->topic->full, rt_err_name(err));
     if (self->topic->settings.replicates) return visit_end(self, RT_OK);
-    record_read(self, self->space_path, on_space);
+    record_read(self, self->space_path, on_namespace_read);
 }
 
 void broker_topic_records_delete(struct broker_topic *topic) {

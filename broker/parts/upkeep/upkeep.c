@@ -11,7 +11,7 @@ static struct broker_upkeep *upkeep_of(const struct broker_topics *topics) {
                            common);
 }
 
-static void topic_tidy(struct broker_topic *topic) {
+static void topic_periodic_check(struct broker_topic *topic) {
     for (struct broker_part *part = topic->parts; part; part = part->next) {
         if (part->kind->on_periodic_check) part->kind->on_periodic_check(part);
     }
@@ -28,13 +28,13 @@ static void topic_tidy(struct broker_topic *topic) {
 // since some of them may hang.
 enum { TOPICS_AT_ONCE = 100, STEP_MS = 5, UNDER_WAY_MAX = 1000 };
 
-static void again(struct broker_round *round, uint64_t seconds) {
+static void round_schedule(struct broker_round *round, uint64_t seconds) {
     rt_timer_after(&round->timer, (seconds ? seconds : 1) * RT_NS_PER_S);
 }
 
 // Visits the next topics of a round, or the first of a new one.
-static void round_go_on(struct broker_topics *topics, struct broker_round *round,
-                        void (*look_at)(struct broker_topic *topic), uint64_t pace_s) {
+static void round_continue(struct broker_topics *topics, struct broker_round *round,
+                           void (*look_at)(struct broker_topic *topic), uint64_t pace_s) {
     struct broker_walk *walk = &round->walk;
     if (!round->is_under_way) walk->next = topics->items;
     unsigned count = topics->upkeep_count < UNDER_WAY_MAX ? TOPICS_AT_ONCE : 1;
@@ -47,28 +47,29 @@ static void round_go_on(struct broker_topics *topics, struct broker_round *round
     if (round->is_under_way)
         rt_timer_after(&round->timer, STEP_MS * RT_NS_PER_MS);
     else
-        again(round, pace_s);
+        round_schedule(round, pace_s);
 }
 
 static void trim_fire(struct rt_timer *timer) {
     struct broker_upkeep *self = rt_container_of(timer, struct broker_upkeep, trim.timer);
-    round_go_on(self->common.topics, &self->trim, topic_tidy, self->paces.trim_s);
+    round_continue(self->common.topics, &self->trim, topic_periodic_check, self->paces.trim_s);
 }
 
 static void backlog_fire(struct rt_timer *timer) {
     struct broker_upkeep *self = rt_container_of(timer, struct broker_upkeep, backlog.timer);
-    round_go_on(self->common.topics, &self->backlog, broker_backlog_look_at, self->paces.backlog_s);
+    round_continue(self->common.topics, &self->backlog, broker_backlog_check,
+                   self->paces.backlog_s);
 }
 
 static void idle_fire(struct rt_timer *timer) {
     struct broker_upkeep *self = rt_container_of(timer, struct broker_upkeep, idle.timer);
-    round_go_on(self->common.topics, &self->idle, broker_idle_look_at, self->paces.idle_s);
+    round_continue(self->common.topics, &self->idle, broker_idle_check, self->paces.idle_s);
 }
 
-void broker_upkeep_backlogs(struct broker_topics *topics) {
+void broker_upkeep_check_backlogs(struct broker_topics *topics) {
     struct broker_topic *topic, *next;
     HASH_ITER (hh, topics->items, topic, next) {
-        if (topic->state == BROKER_TOPIC_READY) broker_backlog_look_at(topic);
+        if (topic->state == BROKER_TOPIC_READY) broker_backlog_check(topic);
     }
 }
 
@@ -80,13 +81,13 @@ static void timers_cancel(struct broker_upkeep *self) {
     rt_timer_cancel(&self->idle.timer);
 }
 
-void broker_upkeep_pace(struct broker_topics *topics, const struct broker_paces *paces) {
+void broker_upkeep_set_intervals(struct broker_topics *topics, const struct broker_paces *paces) {
     struct broker_upkeep *self = upkeep_of(topics);
     self->paces = *paces;
     timers_cancel(self);
-    again(&self->trim, paces->trim_s);
-    again(&self->backlog, paces->backlog_s);
-    again(&self->idle, paces->idle_s);
+    round_schedule(&self->trim, paces->trim_s);
+    round_schedule(&self->backlog, paces->backlog_s);
+    round_schedule(&self->idle, paces->idle_s);
 }
 
 static void round_init(struct broker_upkeep *self, struct broker_round *round,
@@ -102,7 +103,7 @@ static void on_loop_start(struct broker_topics *topics) {
     round_init(self, &self->trim, trim_fire, "broker.trim");
     round_init(self, &self->backlog, backlog_fire, "broker.backlogs");
     round_init(self, &self->idle, idle_fire, "broker.idle");
-    broker_upkeep_pace(topics, &paces);
+    broker_upkeep_set_intervals(topics, &paces);
 }
 
 static void on_loop_stop(struct broker_common *common) {

@@ -34,16 +34,16 @@ struct broker_upkeep {
     struct broker_round trim, backlog, idle;
 };
 
-void broker_upkeep_pace(struct broker_topics *topics, const struct broker_paces *paces);
+void broker_upkeep_set_intervals(struct broker_topics *topics, const struct broker_paces *paces);
 // Runs the backlog task now, in addition to its regular rounds.
-void broker_upkeep_backlogs(struct broker_topics *topics);
+void broker_upkeep_check_backlogs(struct broker_topics *topics);
 
 // Returns which limit of stored messages makes a ready topic refuse producers, or NULL.
 const char *broker_backlog_limit_reached(const struct broker_topic *topic);
 
 // INTERNAL: what the tasks do for one topic.
-void broker_backlog_look_at(struct broker_topic *topic);
-void broker_idle_look_at(struct broker_topic *topic);
+void broker_backlog_check(struct broker_topic *topic);
+void broker_idle_check(struct broker_topic *topic);
 // Restarts the time until the topic's deletion. Called when a client has used it between two
 // checks.
 void broker_idle_reset(struct broker_topic *topic);

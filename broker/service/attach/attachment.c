@@ -20,7 +20,7 @@ static void setup_free(struct attachment *self) {
     self->setup = NULL;
 }
 
-static void release_run(struct rt_task *task) {
+static void release_finish(struct rt_task *task) {
     struct attachment *self = rt_container_of(task, struct attachment, task);
     struct broker_service *service = self->service;
     setup_free(self);
@@ -38,11 +38,11 @@ void attachment_unref(struct attachment *self) {
     assert(self->refs);
     if (--self->refs) return;
     assert(self->is_detached && !self->deferred);
-    rt_task_init(&self->task, release_run, "broker.released");
+    rt_task_init(&self->task, release_finish, "broker.released");
     rt_defer(self->service->loop, &self->task);
 }
 
-static void deferred_run(struct rt_task *task) {
+static void deferred_call(struct rt_task *task) {
     struct attachment *self = rt_container_of(task, struct attachment, task);
     attachment_fn *run = self->deferred;
     self->deferred = NULL;
@@ -54,7 +54,7 @@ void attachment_defer(struct attachment *self, attachment_fn *run) {
     assert(!self->deferred);
     self->deferred = run;
     attachment_ref(self);
-    rt_task_init(&self->task, deferred_run, "broker.attachment");
+    rt_task_init(&self->task, deferred_call, "broker.attachment");
     rt_defer(self->service->loop, &self->task);
 }
 
@@ -163,19 +163,19 @@ void attachment_describe_client(const struct service_attachment *options,
     broker_party_add(party, options->properties, options->property_count);
 }
 
-static void refusal_run(struct attachment *self) {
+static void refusal_deliver(struct attachment *self) {
     attachment_refuse(self, self->setup->refusal.reason, self->setup->refusal.why);
 }
 
 void attachment_refuse_later(struct attachment *self, struct broker_refusal refusal) {
     self->setup->refusal = refusal;
-    attachment_defer(self, refusal_run);
+    attachment_defer(self, refusal_deliver);
 }
 
 // STEPS
 
 // Ends the wait for the topic, or for a subscription.
-static void on_waited(struct broker_wait *wait, rt_err err) {
+static void on_wait_done(struct broker_wait *wait, rt_err err) {
     struct attachment *self = rt_container_of(wait, struct attachment_setup, wait)->attachment;
     wait->done = NULL;
     report_load(self);
@@ -194,7 +194,7 @@ static void on_waited(struct broker_wait *wait, rt_err err) {
 
 static struct broker_wait *wait_begin(struct attachment *self) {
     attachment_ref(self);
-    self->setup->wait.done = on_waited;
+    self->setup->wait.done = on_wait_done;
     return &self->setup->wait;
 }
 

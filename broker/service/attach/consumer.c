@@ -160,7 +160,7 @@ static bool find_migration(const struct broker_topic *topic, struct service_clos
     return target.url.size || target.url_tls.size;
 }
 
-static void migrate_run(struct attachment *attachment) {
+static void close_if_migrated(struct attachment *attachment) {
     struct service_closure closure;
     if (find_migration(attachment->topic, &closure))
         consumer_close(consumer_of(attachment), &closure);
@@ -173,7 +173,7 @@ static void on_ended(struct broker_consumer *core) {
     if (!find_migration(self->attachment.topic, &closure)) {
         if (self->events->ended) self->events->ended(self->attachment.context);
     } else if (!self->attachment.deferred) {
-        attachment_defer(&self->attachment, migrate_run);
+        attachment_defer(&self->attachment, close_if_migrated);
     }
 }
 
@@ -225,7 +225,7 @@ static rt_err ack_map_and_apply(struct broker_consumer *core, struct broker_entr
     enum broker_filters_mapping mapping = broker_filters_map_ack(core, &id, false, &arena);
     if (mapping == BROKER_FILTERS_MAPPED) {
         ack(core, &id);
-        broker_filters_acked(core->subscription, id.position);
+        broker_filters_on_ack(core->subscription, id.position);
     }
     rt_arena_fini(&arena);
     return mapping == BROKER_FILTERS_UNKNOWN ? RT_EAGAIN : RT_OK;

@@ -4,8 +4,8 @@
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/transactions/transactions.h"
 
-static struct service_idempotent describe(const struct broker_topic *topic,
-                                          const struct broker_idempotent *producer) {
+static struct service_idempotent producer_describe(const struct broker_topic *topic,
+                                                   const struct broker_idempotent *producer) {
     const struct broker_sequence_range *last = &producer->batches[0];
     bool is_open = broker_txn_presence(topic, &producer->txn) == BROKER_TXN_UNDER_WAY;
     return (struct service_idempotent){.id = producer->id,
@@ -31,6 +31,7 @@ struct service_idempotent *service_idempotents_list(struct broker_service *servi
     struct service_idempotent *items =
         rt_arena_zero(arena, HASH_COUNT(table->by_id) + 1, sizeof(*items));
     rt_list_each (node, &table->by_age)
-        items[(*count)++] = describe(topic, rt_container_of(node, struct broker_idempotent, link));
+        items[(*count)++] =
+            producer_describe(topic, rt_container_of(node, struct broker_idempotent, link));
     return items;
 }

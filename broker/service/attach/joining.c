@@ -96,9 +96,9 @@ static void report_ready(struct service_consumer *self) {
     if (has_activation) self->core.events->activated(&self->core, is_active);
 }
 
-static bool parts_bar(const struct service_consumer *self,
-                      const struct broker_subscription *subscription,
-                      struct broker_refusal *refusal) {
+static bool features_reject(const struct service_consumer *self,
+                            const struct broker_subscription *subscription,
+                            struct broker_refusal *refusal) {
     const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
     for (; *kind; kind++) {
         if ((*kind)->reject_consumer &&
@@ -139,7 +139,7 @@ void consumer_join(struct service_consumer *self, struct broker_subscription *su
         return rival->events->probed(rival->attachment.context);
     }
     if (!broker_limits_consumer(subscription, &refusal)) return refuse(self, refusal);
-    if (parts_bar(self, subscription, &refusal)) return refuse(self, refusal);
+    if (features_reject(self, subscription, &refusal)) return refuse(self, refusal);
     rt_err err = broker_subscription_join(subscription, &self->core, joining->type);
     if (err) return refuse(self, refusal_of(err, subscription->type == joining->type));
     report_ready(self);

@@ -135,7 +135,7 @@ static void on_throttled(struct broker_producer *core, uint64_t wait_ns) {
     self->events->throttled(self->attachment.context, wait_ns);
 }
 
-static void probe_run(struct attachment *attachment) {
+static void producer_probe(struct attachment *attachment) {
     struct service_producer *self = producer_of(attachment);
     if (self->events->probed) return self->events->probed(attachment->context);
     service_producer_confirm_alive(self);
@@ -143,9 +143,9 @@ static void probe_run(struct attachment *attachment) {
 
 // Defers the probe, since the topic accepts the reply only after it has finished examining the new
 // producer.
-static void on_asked(struct broker_producer *core) {
+static void on_probe_asked(struct broker_producer *core) {
     struct attachment *attachment = &producer_of_core(core)->attachment;
-    if (!attachment->deferred) attachment_defer(attachment, probe_run);
+    if (!attachment->deferred) attachment_defer(attachment, producer_probe);
 }
 
 static const struct broker_producer_events core_events = {.ready = on_ready,
@@ -153,7 +153,7 @@ static const struct broker_producer_events core_events = {.ready = on_ready,
                                                           .refused = on_refused,
                                                           .closed = on_closed,
                                                           .throttled = on_throttled,
-                                                          .asked = on_asked};
+                                                          .asked = on_probe_asked};
 
 void service_producer_confirm_alive(struct service_producer *producer) {
     broker_producer_lives(&producer->core);

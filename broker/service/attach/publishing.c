@@ -75,7 +75,7 @@ static void on_published(struct broker_publish *core, rt_err err) {
     attachment_unref(attachment);
 }
 
-static void early_receipt_run(struct rt_task *task) {
+static void early_receipt_deliver(struct rt_task *task) {
     on_published(rt_container_of(task, struct broker_publish, task), RT_OK);
 }
 
@@ -87,7 +87,7 @@ static struct pending_publish *schedule_early_receipt(struct pending_publish *pu
     *early = *publish;
     early->core.position = (struct proto_ml_position){-1, -1};
     publish->has_early_receipt = true;
-    rt_task_init(&early->core.task, early_receipt_run, "broker.early_receipt");
+    rt_task_init(&early->core.task, early_receipt_deliver, "broker.early_receipt");
     rt_defer(producer->attachment.service->loop, &early->core.task);
     return early;
 }
@@ -167,11 +167,11 @@ static const struct broker_refusal *letter_refusal(const struct service_producer
     // Entries after a refused one are not stored, and their origins would escape the limit.
     if (!auth || !topic->is_persistent || producer->core.is_stopped) return NULL;
     if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &value)) {
-        is_noted = broker_claimed_origin_note(auth, value, topic);
+        is_noted = broker_claimed_origin_record(auth, value, topic);
         if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_INDIRECT), &value))
-            is_noted &= broker_unknown_origin_note(auth, topic, false);
+            is_noted &= broker_unknown_origin_record(auth, topic, false);
     }
-    if (is_amqp_letter(properties)) is_noted &= broker_unknown_origin_note(auth, topic, true);
+    if (is_amqp_letter(properties)) is_noted &= broker_unknown_origin_record(auth, topic, true);
     return is_noted ? NULL : &early;
 }
 
@@ -224,22 +224,22 @@ static bool is_mover(const struct broker_producer *producer) {
 
 // Returns whether a replicated entry is converted from Kafka's form. Apache's brokers may take over
 // a topic only in a cluster that stores no entries in that form.
-static bool is_converted(const struct service_producer *producer,
+static bool must_convert(const struct service_producer *producer,
                          const struct broker_entry_facts *facts) {
     return facts->needs_conversion && facts->is_replicated &&
            !producer->attachment.service->stores_kafka_form;
 }
 
-static void submit(struct service_producer *attached, struct broker_publish *core,
-                   const struct service_publish *publish, struct broker_entry_facts *facts,
-                   bool adds_txn) {
+static void publish_submit(struct service_producer *attached, struct broker_publish *core,
+                           const struct service_publish *publish, struct broker_entry_facts *facts,
+                           bool adds_txn) {
     struct broker_producer *producer = &attached->core;
     if (publish->shadowed) {
         const struct broker_stored stored = {publish->entry.size, facts->messages, facts->is_chunk};
         return broker_producer_publish_copy(producer, core, &stored, *publish->shadowed,
                                             on_published);
     }
-    if (!adds_txn && !is_converted(attached, facts))
+    if (!adds_txn && !must_convert(attached, facts))
         return broker_producer_publish(producer, core, facts, publish->entry, on_published);
     const struct managed_entry sent = {.payload = publish->entry, .position = {-1, -1}};
     struct rt_slice copy =
@@ -280,7 +280,7 @@ rt_err service_producer_publish(struct service_producer *producer,
     struct pending_publish *pending = publish_new(producer);
     pending->origin = origin;
     pending->source = source;
-    submit(producer, &pending->core, publish, &facts, adds_txn);
+    publish_submit(producer, &pending->core, publish, &facts, adds_txn);
     if (pending->core.err == RT_EREFUSED && is_mover(core)) core->is_stopped = true;
     *note = (answers_early ? schedule_early_receipt(pending) : pending)->note;
     return RT_OK;

@@ -103,7 +103,7 @@ static void on_searched(struct service_queue_search *search, rt_err err) {
 }
 
 // A namespace without records of listeners has no queues, and is not opened as a vhost.
-static void on_folder(struct meta_record_op *op, rt_err err) {
+static void on_folder_checked(struct meta_record_op *op, rt_err err) {
     struct preparation *self = rt_container_of(op, struct preparation, folder);
     const struct searcher *searcher = searcher_of(self->attachment->service);
     broker_deadline_stop(&self->deadline);
@@ -139,7 +139,7 @@ void producer_prepare_queues(struct attachment *attachment, attachment_fn *next)
                  (const char *)name->tenant.data, (int)name->space.size,
                  (const char *)name->space.data);
     meta_record_stat(broker_service_records(attachment->service), &self->folder,
-                     rt_buf_bytes(&path), on_folder);
+                     rt_buf_bytes(&path), on_folder_checked);
     rt_buf_fini(&path);
 }
 

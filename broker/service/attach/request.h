@@ -22,9 +22,9 @@ struct open_request {
 };
 
 // Returns `size` zeroed bytes that begin with the request. The function that calls this ends with
-// request_started.
+// request_mark_started.
 void *request_new(size_t size, struct broker_service *service, struct service_request *caller);
-void request_started(struct open_request *self);
+void request_mark_started(struct open_request *self);
 // Holds the topic of the subscription, and remembers the subscription's name.
 void request_hold_subscription(struct open_request *self,
                                const struct broker_subscription *subscription);
@@ -35,7 +35,7 @@ struct broker_subscription *request_find_subscription(const struct open_request 
 // Refuses the request while its work goes on. request_finish has to follow.
 void request_refuse_early(struct open_request *self, enum broker_reason reason, const char *why);
 // Replies, unless that was done, and frees the request. `refusal` is NULL on success. Before
-// request_started the text of the refusal has to be constant.
+// request_mark_started the text of the refusal has to be constant.
 void request_finish(struct open_request *self, const struct broker_refusal *refusal);
 void request_fail(struct open_request *self, enum broker_reason reason, const char *why);
 

@@ -66,7 +66,7 @@ void schema_check_free(struct schema_check *self) {
 
 // CHECKING AND STORING
 
-static void finish(struct schema_check *self, rt_err err, const char *why) {
+static void check_finish(struct schema_check *self, rt_err err, const char *why) {
     struct broker_topic *topic = self->topic;
     if (!err && topic->state != BROKER_TOPIC_READY) {
         err = RT_EAGAIN;
@@ -83,7 +83,7 @@ static void on_stored(struct broker_schema_op *op, rt_err err) {
         broker_schema_version_write(op->schemas[0].version, self->version);
         self->version_size = BROKER_SCHEMA_VERSION_SIZE;
     }
-    finish(self, err, op->why.text);
+    check_finish(self, err, op->why.text);
 }
 
 static struct broker_schema_rule rule_of(const struct schema_check *self) {
@@ -94,17 +94,18 @@ static struct broker_schema_rule rule_of(const struct schema_check *self) {
     return rule;
 }
 
-static void store(struct schema_check *self) {
+static void schema_save(struct schema_check *self) {
     broker_schema_put(&self->registry, &self->op, rt_buf_bytes(&self->id), &self->schema,
                       rule_of(self), on_stored);
 }
 
 static void on_latest_read(struct broker_schema_op *op, rt_err err) {
     struct schema_check *self = rt_container_of(op, struct schema_check, op);
-    if (err) return finish(self, err == RT_ENOTFOUND ? RT_OK : err, op->why.text);
-    finish(self, RT_EUNSUPPORTED,
-           "Producers cannot connect or send message without a schema to topics with a schema "
-           "when SchemaValidationEnforced is enabled");
+    if (err) return check_finish(self, err == RT_ENOTFOUND ? RT_OK : err, op->why.text);
+    check_finish(
+        self, RT_EUNSUPPORTED,
+        "Producers cannot connect or send message without a schema to topics with a schema "
+        "when SchemaValidationEnforced is enabled");
 }
 
 static bool is_never_used(const struct broker_topic *topic) {
@@ -121,17 +122,17 @@ static bool is_never_used(const struct broker_topic *topic) {
 
 static void on_compared(struct broker_schema_op *op, rt_err err) {
     struct schema_check *self = rt_container_of(op, struct schema_check, op);
-    if (err != RT_ENOTFOUND) return finish(self, err, op->why.text);
+    if (err != RT_ENOTFOUND) return check_finish(self, err, op->why.text);
     if (is_never_used(self->topic)) {
         broker_schema_op_fini(op);
-        return store(self);
+        return schema_save(self);
     }
-    if (rule_of(self).strategy == BROKER_SCHEMA_ALWAYS) return finish(self, RT_OK, NULL);
+    if (rule_of(self).strategy == BROKER_SCHEMA_ALWAYS) return check_finish(self, RT_OK, NULL);
     rt_why_write(
         &op->why,
         "Failed to add schema to an active topic with empty(BYTES) schema: new schema type %s",
         broker_schema_type_name(self->schema.type));
-    finish(self, RT_EUNSUPPORTED, op->why.text);
+    check_finish(self, RT_EUNSUPPORTED, op->why.text);
 }
 
 void schema_check_start(struct schema_check *self, struct broker_topic *topic,
@@ -144,7 +145,7 @@ void schema_check_start(struct schema_check *self, struct broker_topic *topic,
     if (self->use == SCHEMA_MISSING)
         return broker_schema_get(&self->registry, &self->op, rt_buf_bytes(&self->id),
                                  BROKER_SCHEMA_LATEST, on_latest_read);
-    if (self->use != SCHEMA_OF_CONSUMER) return store(self);
+    if (self->use != SCHEMA_OF_CONSUMER) return schema_save(self);
     broker_schema_check(&self->registry, &self->op, rt_buf_bytes(&self->id), &self->schema,
                         rule_of(self), on_compared);
 }

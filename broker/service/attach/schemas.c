@@ -75,7 +75,7 @@ void service_schema_get(struct broker_service *service, struct rt_bytes topic,
     }
     rt_buf_fini(&full);
     rt_buf_fini(&id);
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }
 
 // REGISTERING
@@ -97,7 +97,7 @@ static void on_checked(void *owner, const struct broker_refusal *refusal) {
     request_finish(&self->request, refusal);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct register_request *self = rt_container_of(wait, struct register_request, wait);
     if (err)
         return request_fail(&self->request, broker_reason_of(err),
@@ -123,12 +123,12 @@ void service_schema_register(struct broker_service *service, struct broker_princ
         self->request.fini = register_fini;
         self->principal = principal;
         self->check = schema_check_new(service, principal, schema, SCHEMA_OF_MESSAGES);
-        self->wait.done = on_topic;
+        self->wait.done = on_topic_loaded;
         broker_deadline_start(&self->request.deadline, service, 0, on_no_metadata);
         broker_topic_get(service->topics, &name, &self->wait, false);
     }
     rt_buf_fini(&full);
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }
 
 // STORING. Only the rule comes from the topic's loop; the registry works on any.
@@ -183,5 +183,5 @@ void service_schema_store(struct broker_service *service, const struct broker_na
     self->registry = schema_registry_of(service);
     self->load.done = on_loaded;
     service_topic_load(service, topic, &self->load);
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }

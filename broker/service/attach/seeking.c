@@ -69,7 +69,7 @@ void service_consumer_store_acks(struct service_consumer *consumer,
                                  struct service_request *request) {
     struct store_request *self = consumer_request_new(sizeof(*self), consumer, request);
     store_position(self, consumer->core.subscription);
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }
 
 // SEEKING. The consumers are disconnected first, and attach again with new credits. They cannot do
@@ -160,7 +160,7 @@ static bool piece_seek(struct service_consumer *consumer, const struct broker_en
     self->id.unacked = self->unacked;
     fence(&self->store, subscription);
     broker_piece_search(topic, &self->search, ordinal, batch_index_of(id), on_piece_found);
-    request_started(&self->store.request);
+    request_mark_started(&self->store.request);
     return true;
 }
 
@@ -179,7 +179,7 @@ void service_consumer_seek(struct service_consumer *consumer, const struct broke
     } else {
         broker_search_time(subscription->topic, &self->search, time_ms, on_time_found);
     }
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }
 
 // THE LAST MESSAGE, with its index in its batch. Readers compare it with the messages that they
@@ -202,8 +202,8 @@ static void last_fini(struct open_request *request) {
     managed_backward_read_fini(&rt_container_of(request, struct last_request, request)->read);
 }
 
-static void last_answer(struct last_request *self, struct proto_ml_position position,
-                        int32_t batch_index) {
+static void last_id_reply(struct last_request *self, struct proto_ml_position position,
+                          int32_t batch_index) {
     const struct broker_subscription *subscription = request_find_subscription(&self->request);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->request.topic->log);
     self->result->position = position;
@@ -219,7 +219,7 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
 
 // Finds the last message at or before this ordinal. Readers of compacted messages do not get all
 // that the log still has.
-static void last_read(struct last_request *self, uint64_t ordinal) {
+static void last_entry_read(struct last_request *self, uint64_t ordinal) {
     struct broker_topic *topic = self->request.topic;
     struct proto_ml_position position = {-1, -1};
     int32_t index = -1;
@@ -227,17 +227,17 @@ static void last_read(struct last_request *self, uint64_t ordinal) {
         self->reads_backlog ? request_find_subscription(&self->request) : NULL;
     const struct broker_acks *acks = reader ? broker_subscription_acks(reader) : NULL;
     while (acks && ordinal > acks->done && broker_acks_has(acks, ordinal)) ordinal--;
-    if (acks && ordinal <= acks->done) return last_answer(self, position, index);
+    if (acks && ordinal <= acks->done) return last_id_reply(self, position, index);
     bool is_compacted =
         self->reads_compacted && broker_compaction_last(topic, ordinal, &position, &index);
     if (is_compacted || ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log)))
-        return last_answer(self, position, index);
+        return last_id_reply(self, position, index);
     managed_backward_read(topic->log, &self->read, ordinal, on_last_read);
 }
 
-static void last_retry(struct rt_timer *timer) {
+static void last_retry_fire(struct rt_timer *timer) {
     struct last_request *self = rt_container_of(timer, struct last_request, retry);
-    last_read(self, broker_topic_last_readable(self->request.topic));
+    last_entry_read(self, broker_topic_last_readable(self->request.topic));
 }
 
 // Returns how many messages of the entry the consumer gets, if it is the only one that gets any.
@@ -266,7 +266,7 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
         const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
         const struct proto_ml_position start = {broker_position_of(spans, read->ordinal).ledger,
                                                 -1};
-        return last_read(self, broker_ordinal_upto(spans, start));
+        return last_entry_read(self, broker_ordinal_upto(spans, start));
     }
     if (err || broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
         return request_fail(&self->request, BROKER_REASON_STORAGE,
@@ -275,17 +275,17 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
         facts.is_marker ? BROKER_DISPATCH_SKIP : broker_txn_decision(topic, entry, &facts);
     if (decision == BROKER_DISPATCH_WAIT)
         return rt_timer_after(&self->retry, OUTCOME_POLL_MS * RT_NS_PER_MS);
-    if (decision == BROKER_DISPATCH_SKIP) return last_read(self, read->ordinal - 1);
+    if (decision == BROKER_DISPATCH_SKIP) return last_entry_read(self, read->ordinal - 1);
     struct broker_subscription *subscription = request_find_subscription(&self->request);
     const uint32_t deleted =
         subscription ? broker_offsets_count_deleted(topic, subscription, entry, &facts) : 0;
     // All earlier records are deleted, too.
     if (deleted && deleted == facts.messages)
-        return last_answer(self, (struct proto_ml_position){-1, -1}, -1);
+        return last_id_reply(self, (struct proto_ml_position){-1, -1}, -1);
     uint32_t messages = messages_delivered(self, entry, &facts);
     self->rejected += !messages;
-    if (!messages) return last_read(self, read->ordinal - 1);
-    last_answer(self, entry->position, facts.is_batch ? (int32_t)messages - 1 : -1);
+    if (!messages) return last_entry_read(self, read->ordinal - 1);
+    last_id_reply(self, entry->position, facts.is_batch ? (int32_t)messages - 1 : -1);
 }
 
 void service_consumer_find_last(struct service_consumer *consumer,
@@ -296,13 +296,13 @@ void service_consumer_find_last(struct service_consumer *consumer,
     self->result = last;
     self->reads_compacted = consumer->core.reads_compacted;
     self->reads_backlog = consumer->reads_backlog;
-    rt_timer_init(&self->retry, topic->loop, last_retry, "broker.last_id");
-    if (self->reads_compacted && broker_compaction_is_away(topic))
+    rt_timer_init(&self->retry, topic->loop, last_retry_fire, "broker.last_id");
+    if (self->reads_compacted && broker_compaction_is_unreadable(topic))
         request_fail(&self->request, BROKER_REASON_STORAGE,
                      "The compacted ledger cannot be read now");
     else
-        last_read(self, broker_topic_last_readable(topic));
-    request_started(&self->request);
+        last_entry_read(self, broker_topic_last_readable(topic));
+    request_mark_started(&self->request);
 }
 
 // THE LEDGER OF A CLIENT'S COMPACTOR
@@ -329,5 +329,5 @@ void service_consumer_adopt_ledger(struct service_consumer *consumer, int64_t le
     self->ending.done = on_adopted;
     rt_err err = broker_compaction_adopt(consumer->core.subscription, ledger, upto, &self->ending);
     if (err) on_adopted(&self->ending, err);
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }

@@ -20,8 +20,8 @@ enum { RANGES_MAX = 10000, RING_POINTS = 100 };
 // THE START POSITION
 
 // With readCompacted, the start may lie before the first entry of the log.
-static void set_place(const struct service_consumer *self,
-                      struct broker_subscription *subscription) {
+static void set_start_position(const struct service_consumer *self,
+                               struct broker_subscription *subscription) {
     const struct consumer_joining *joining = self->joining;
     struct proto_ml_position start = joining->start;
     if (!self->core.reads_compacted || subscription->place) return;
@@ -127,10 +127,10 @@ static bool search_piece(struct attachment *attachment) {
 
 // STEPS, from the last to the first
 
-static void join_opened(struct attachment *attachment) {
+static void join_when_opened(struct attachment *attachment) {
     struct broker_subscription *subscription = attachment->setup->wait.subscription;
     consumer_of(attachment)->joining->has_created = true;
-    set_place(consumer_of(attachment), subscription);
+    set_start_position(consumer_of(attachment), subscription);
     consumer_join(consumer_of(attachment), subscription);
 }
 
@@ -184,10 +184,10 @@ static void subscribe(struct attachment *attachment) {
         if (!subscription)
             return attachment_refuse(attachment, BROKER_REASON_NO_SUBSCRIPTION,
                                      "The subscription whose backlog is wanted does not exist");
-        set_place(self, subscription);
+        set_start_position(self, subscription);
     }
     if (subscription) return consumer_join(self, subscription);
-    attachment_open_subscription(attachment, start_of(joining, topic), join_opened);
+    attachment_open_subscription(attachment, start_of(joining, topic), join_when_opened);
 }
 
 static void check_schema(struct attachment *attachment) {
@@ -199,7 +199,8 @@ static void check_schema(struct attachment *attachment) {
 
 // Allows only the checkers on a staging topic. Any other consumer would get messages that are not
 // committed, or nothing.
-static const struct broker_refusal *check_checker(const struct service_consumer_options *options) {
+static const struct broker_refusal *check_half_subscriber(
+    const struct service_consumer_options *options) {
     static const struct broker_refusal other = {
         BROKER_REASON_NOT_ALLOWED,
         "A topic of half messages has only the durable subscription '" BROKER_HALF_CHECKS "'"};
@@ -296,7 +297,7 @@ static struct broker_refusal check_request(struct attachment *attachment,
         attachment_parse_topic(attachment->service, common->topic, &setup->full, &setup->name);
     if (refusal.why) return refusal;
     const struct broker_refusal *unfit = check_subscription(attachment, options);
-    if (!unfit && broker_name_is_staging(&setup->name)) unfit = check_checker(options);
+    if (!unfit && broker_name_is_staging(&setup->name)) unfit = check_half_subscriber(options);
     if (unfit) return *unfit;
     if (broker_name_holds_delays(&setup->name))
         return (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,

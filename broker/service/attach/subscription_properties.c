@@ -64,7 +64,7 @@ void subscription_properties_fini(struct subscription_properties *self) {
     rt_arena_fini(&self->arena);
 }
 
-static bool takes_properties(const struct broker_subscription *subscription) {
+static bool may_set_properties(const struct broker_subscription *subscription) {
     size_t count = 0;
     if (!subscription->cursor || subscription->consumer_count || subscription->is_system ||
         subscription->is_mirror)
@@ -76,7 +76,7 @@ static bool takes_properties(const struct broker_subscription *subscription) {
 bool subscription_properties_apply(const struct subscription_properties *self,
                                    struct broker_subscription *subscription, bool is_new) {
     if (!self->count) return true;
-    if ((is_new || self->has_setting) && takes_properties(subscription)) {
+    if ((is_new || self->has_setting) && may_set_properties(subscription)) {
         managed_cursor_set_properties(subscription->cursor, self->pairs, self->count);
         if (self->has_setting) broker_topic_properties_changed(subscription->topic);
     }

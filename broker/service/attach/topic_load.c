@@ -21,7 +21,7 @@ struct visit {
 
 // ON THE CALLER'S LOOP
 
-static void load_answer(struct visit *visit, rt_err err, const char *why) {
+static void load_complete(struct visit *visit, rt_err err, const char *why) {
     struct service_topic_load *load = visit->load;
     broker_deadline_stop(&visit->deadline);
     if (!load) return;
@@ -32,13 +32,13 @@ static void load_answer(struct visit *visit, rt_err err, const char *why) {
 }
 
 static void on_deadline(struct broker_deadline *deadline, rt_err err) {
-    load_answer(rt_container_of(deadline, struct visit, deadline), err, broker_no_metadata);
+    load_complete(rt_container_of(deadline, struct visit, deadline), err, broker_no_metadata);
 }
 
 static void on_returned(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, travel);
     struct broker_service *near = visit->near;
-    load_answer(visit, visit->err, visit->why.text);
+    load_complete(visit, visit->err, visit->why.text);
     rt_buf_fini(&visit->full);
     rt_free(visit);
     broker_service_unref(near);

@@ -41,7 +41,7 @@ static struct service_txn_request *caller_of(const struct txn_request *txn) {
     return rt_container_of(self->request.caller, struct service_txn_request, request);
 }
 
-static void on_coordinated(struct txn_request *txn, enum txn_result result) {
+static void on_coordinator_reply(struct txn_request *txn, enum txn_result result) {
     struct open_request *request = &rt_container_of(txn, struct coordinator_request, txn)->request;
     caller_of(txn)->txn.least = txn->sequence;
     request->is_answered = result == TXN_TOO_LATE;
@@ -53,8 +53,8 @@ static bool is_wanted(const struct txn_request *txn) {
     return caller_of(txn)->is_wanted(caller_of(txn));
 }
 
-void service_txn_ask(struct broker_service *service, const struct broker_principal *principal,
-                     struct service_txn_request *request) {
+void service_txn_submit(struct broker_service *service, const struct broker_principal *principal,
+                        struct service_txn_request *request) {
     static const enum txn_request_kind kinds[] = {[SERVICE_TXN_CONNECT] = TXN_CONNECT,
                                                   [SERVICE_TXN_BEGIN] = TXN_BEGIN,
                                                   [SERVICE_TXN_JOIN] = TXN_JOIN,
@@ -62,7 +62,7 @@ void service_txn_ask(struct broker_service *service, const struct broker_princip
     struct coordinator_request *self = request_new(sizeof(*self), service, &request->request);
     struct txn_coordinators *coordinators = service->topics->coordinators;
     self->txn = (struct txn_request){.kind = kinds[request->action],
-                                     .done = on_coordinated,
+                                     .done = on_coordinator_reply,
                                      .is_wanted = is_wanted,
                                      .sequence = request->txn.least,
                                      .client = request->connection,
@@ -79,7 +79,7 @@ void service_txn_ask(struct broker_service *service, const struct broker_princip
         txn_coordinators_ask(coordinators, request->txn.most, &self->txn);
     else
         request_finish(&self->request, &refusals[TXN_NO_COORDINATOR]);
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }
 
 // ACKNOWLEDGEMENTS
@@ -103,7 +103,7 @@ static void on_acked(struct broker_txn_ack *ack, rt_err err) {
     struct broker_subscription *subscription =
         self->mapped && !err ? request_find_subscription(&self->request) : NULL;
     for (size_t i = 0; subscription && i < ack->count; i++)
-        broker_filters_acked(subscription, self->mapped[i].position);
+        broker_filters_on_ack(subscription, self->mapped[i].position);
     request_finish(&self->request, err ? refusal : NULL);
 }
 
@@ -138,7 +138,7 @@ void service_consumer_ack_in_txn(struct service_consumer *consumer, struct broke
     else
         request_fail(&self->request, BROKER_REASON_TXN_CONFLICT,
                      "The message is of an earlier delivery of a filtered batch");
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }
 
 // ENDING ON A PARTICIPANT. After BROKER_REASON_NOT_READY the coordinator looks up the owner of the
@@ -159,7 +159,7 @@ static void on_ended(struct broker_txn_end *end, rt_err err) {
                    err ? &not_ready : NULL);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct end_request *self = rt_container_of(wait, struct end_request, wait);
     if (err) return request_finish(&self->request, err == RT_ENOTFOUND ? NULL : &not_ready);
     self->request.topic = wait->topic;
@@ -198,7 +198,7 @@ rt_err service_txn_end(struct broker_service *service, const struct broker_princ
                                         .commits = outcome->commits,
                                         .low_watermark = outcome->low_watermark,
                                         .done = on_ended};
-    self->wait.done = on_topic;
+    self->wait.done = on_topic_loaded;
     self->is_of_subscription = outcome->subscription != NULL;
     if (outcome->subscription) rt_buf_append(&self->request.subscription, *outcome->subscription);
     if (refusal)
@@ -206,6 +206,6 @@ rt_err service_txn_end(struct broker_service *service, const struct broker_princ
     else
         broker_topic_get(service->topics, &name, &self->wait, false);
     rt_buf_fini(&full);
-    request_started(&self->request);
+    request_mark_started(&self->request);
     return RT_OK;
 }

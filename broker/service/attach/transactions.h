@@ -35,8 +35,8 @@ struct service_txn_request {
     size_t topic_count, subscription_count;
 };
 // A transaction belongs to the role that began it. `principal` is borrowed until `released`.
-void service_txn_ask(struct broker_service *service, const struct broker_principal *principal,
-                     struct service_txn_request *request);
+void service_txn_submit(struct broker_service *service, const struct broker_principal *principal,
+                        struct service_txn_request *request);
 
 // PARTICIPANTS. Loop: the topic's.
 

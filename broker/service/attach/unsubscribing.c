@@ -89,5 +89,5 @@ void service_consumer_unsubscribe(struct service_consumer *consumer, bool is_for
     } else {
         delete_subscription(self);
     }
-    request_started(&self->request);
+    request_mark_started(&self->request);
 }

@@ -72,7 +72,7 @@ static void on_published(struct broker_publish *publish, rt_err err) {
     results_report(self);
 }
 
-static void append_move_on(struct broker_backlog *self, struct append *append) {
+static void append_mark_submitted(struct broker_backlog *self, struct append *append) {
     rt_slice_drop(&append->head.entry);
     rt_list_remove(&append->head.link);
     rt_list_push_back(&self->appends.submitted, &append->head.link);
@@ -81,14 +81,14 @@ static void append_move_on(struct broker_backlog *self, struct append *append) {
 static void append_end(struct broker_backlog *self, struct append *append, rt_err err) {
     append->head.err = err;
     append->head.is_over = true;
-    append_move_on(self, append);
+    append_mark_submitted(self, append);
     backlog_wake(self);
 }
 
 // REPEATS
 
-static void identity_note(struct broker_backlog *self, struct backlog_identities *set,
-                          uint64_t identity) {
+static void identity_record(struct broker_backlog *self, struct backlog_identities *set,
+                            uint64_t identity) {
     if (!identity) return;
     backlog_identities_add(set, identity);
     if (rt_timer_is_armed(&self->appends.aging)) return;
@@ -96,7 +96,7 @@ static void identity_note(struct broker_backlog *self, struct backlog_identities
     if (self->subscription) backlog_checkpoint_save(self);
 }
 
-static void on_aging(struct rt_timer *timer) {
+static void aging_fire(struct rt_timer *timer) {
     struct backlog_appends *appends = rt_container_of(timer, struct backlog_appends, aging);
     bool has_former = backlog_identities_age(&appends->former_identities);
     has_former |= backlog_identities_age(&appends->offloaded.identities);
@@ -114,7 +114,7 @@ static uint64_t identity_of(const struct broker_entry_facts *facts) {
     return strtoull(digits, NULL, 16);
 }
 
-static void on_recalled(void *context, const struct managed_read *read, rt_err err) {
+static void on_identities_read(void *context, const struct managed_read *read, rt_err err) {
     struct broker_backlog *self = context;
     struct backlog_appends *appends = &self->appends;
     appends->is_recalling = false;
@@ -132,13 +132,13 @@ static void on_recalled(void *context, const struct managed_read *read, rt_err e
             facts.is_replicated || !backlog_entry_publisher(&facts, &publisher))
             continue;
         backlog_publishers_add(&appends->former, publisher, facts.sequence);
-        identity_note(self, &appends->former_identities, identity_of(&facts));
+        identity_record(self, &appends->former_identities, identity_of(&facts));
     }
 }
 
 // Returns the last ordinal that is no longer on the bookies. All repeats wait for the recall, so it
 // must not depend on the object store.
-static uint64_t last_off_bookies(const struct broker_backlog *self) {
+static uint64_t last_tiered_only(const struct broker_backlog *self) {
     const struct proto_ml_info *info = managed_ledger_info(self->topic->log);
     for (size_t i = info->ledger_count; i-- > 0;) {
         if (info->ledgers[i].offload.bookkeeper_deleted)
@@ -162,7 +162,7 @@ static uint64_t recall_start(struct broker_backlog *self) {
     uint64_t count = last < RECALL_ENTRIES_MAX ? last : RECALL_ENTRIES_MAX;
     uint64_t bytes_max = managed_ledger_bytes_behind(log, last) + BROKER_QUEUE_RECALL_BYTES;
     while (count > 1 && managed_ledger_bytes_behind(log, last - count) > bytes_max) count /= 2;
-    uint64_t offloaded = last_off_bookies(self);
+    uint64_t offloaded = last_tiered_only(self);
     self->appends.offloaded.recalled = last - count;
     self->appends.offloaded.last = offloaded < last ? offloaded : last;
     return offloaded > last - count ? offloaded : last - count;
@@ -175,7 +175,7 @@ static bool recall_advance(struct broker_backlog *self) {
     if (!appends->recalled) appends->recalled = recall_start(self);
     if (appends->recalled >= appends->former_last) return true;
     appends->is_recalling = true;
-    backlog_read(self, appends->recalled + 1, appends->former_last, on_recalled, self);
+    backlog_read(self, appends->recalled + 1, appends->former_last, on_identities_read, self);
     return false;
 }
 
@@ -190,7 +190,7 @@ static void on_offloaded_read(void *context, const struct managed_read *read, rt
         offloaded->recalled = read->entries[i].ordinal;
         if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) &&
             !facts.is_replicated && backlog_entry_publisher(&facts, &publisher))
-            identity_note(self, &offloaded->identities, identity_of(&facts));
+            identity_record(self, &offloaded->identities, identity_of(&facts));
     }
 }
 
@@ -212,9 +212,9 @@ static void on_timeout(struct rt_timer *timer) {
     backlog_wake(rt_container_of(timer, struct broker_backlog, appends.offloaded.timeout));
 }
 
-static enum backlog_verdict repeat_judge(const struct backlog_appends *appends,
-                                         const struct broker_backlog_origin *origin,
-                                         uint64_t sequence) {
+static enum backlog_verdict duplicate_check(const struct backlog_appends *appends,
+                                            const struct broker_backlog_origin *origin,
+                                            uint64_t sequence) {
     if (origin->identity &&
         (backlog_identities_have(&appends->present_identities, origin->identity) ||
          backlog_identities_have(&appends->former_identities, origin->identity) ||
@@ -257,7 +257,7 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     struct broker_entry_facts facts;
     if (broker_entry_facts(rt_slice_bytes(head->entry), &facts))
         return append_end(self, append, RT_EREFUSED);
-    enum backlog_verdict verdict = repeat_judge(appends, &head->origin, facts.sequence);
+    enum backlog_verdict verdict = duplicate_check(appends, &head->origin, facts.sequence);
     if (verdict == BACKLOG_STORED) return append_end(self, append, RT_OK);
     if (head->origin.attempt == BROKER_BACKLOG_PROBE) return append_end(self, append, RT_EREFUSED);
     if (head->origin.attempt == BROKER_BACKLOG_FIRST && !head->origin.is_moved &&
@@ -275,13 +275,13 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     head->is_noted = !err;
     if (!err) {
         backlog_publishers_add(&appends->present, head->origin.publisher, facts.sequence);
-        identity_note(self, &appends->present_identities, head->origin.identity);
+        identity_record(self, &appends->present_identities, head->origin.identity);
     }
     if (err && err != RT_EREFUSED && err != RT_ETOOBIG) backlog_fail(self, err);
-    append_move_on(self, append);
+    append_mark_submitted(self, append);
 }
 
-static bool may_judge(struct broker_backlog *self, const struct append *append) {
+static bool may_check_duplicate(struct broker_backlog *self, const struct append *append) {
     const struct broker_backlog_origin *origin = &append->head.origin;
     if (origin->attempt == BROKER_BACKLOG_FIRST) return true;
     return recall_advance(self) && (!origin->identity || offloaded_advance(self));
@@ -293,7 +293,7 @@ static bool may_submit(struct broker_backlog *self, const struct append *append)
         broker_topic_produce(self->topic, &appends->producer);
     return appends->producer.state == BROKER_PRODUCER_IN &&
            appends->submitted_bytes < SUBMITTED_BYTES_MAX && !rt_timer_is_armed(&appends->pause) &&
-           may_judge(self, append);
+           may_check_duplicate(self, append);
 }
 
 static void waiting_submit(struct broker_backlog *self) {
@@ -334,7 +334,7 @@ static void on_state_changed(struct broker_producer *producer) {
 static bool is_stored(const struct backlog_appends *appends, const struct append_head *head) {
     struct broker_entry_facts facts;
     return !broker_entry_facts(rt_slice_bytes(head->entry), &facts) &&
-           repeat_judge(appends, &head->origin, facts.sequence) == BACKLOG_STORED;
+           duplicate_check(appends, &head->origin, facts.sequence) == BACKLOG_STORED;
 }
 
 // Fails the waiting appends, except repeats that are stored already, which need no producer. When a
@@ -345,7 +345,8 @@ static void on_refused(struct broker_producer *producer, const struct broker_ref
     if (rt_log_allows(&self->service->log_limit, "broker"))
         rt_log_warn("broker", "the topic of a queue refuses messages topic=%s why=%s",
                     self->topic->full, refusal->why);
-    for (struct append *next; (next = first_of(&self->appends.waiting)) && may_judge(self, next);)
+    for (struct append *next;
+         (next = first_of(&self->appends.waiting)) && may_check_duplicate(self, next);)
         append_end(self, next, is_stored(&self->appends, &next->head) ? RT_OK : RT_EREFUSED);
 }
 
@@ -376,7 +377,7 @@ void backlog_appends_init(struct broker_backlog *self) {
     rt_list_init(&appends->waiting);
     rt_list_init(&appends->submitted);
     rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");
-    rt_timer_init(&appends->aging, self->loop, on_aging, "backlog.identities");
+    rt_timer_init(&appends->aging, self->loop, aging_fire, "backlog.identities");
     rt_timer_init(&appends->offloaded.timeout, self->loop, on_timeout, "backlog.recall");
 }
 

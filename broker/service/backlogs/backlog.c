@@ -15,7 +15,7 @@ static struct broker_backlog *backlog_of(const struct broker_consumer *consumer)
 static void subscription_leave(struct broker_backlog *self) {
     if (self->subscription->out)
         broker_traffic_sampled(self->subscription->out)->subscription.taken = NULL;
-    (void)broker_backlog_note_unused(self, false, false);  // it asks nothing
+    (void)broker_backlog_report_unused(self, false, false);  // it asks nothing
     queue_parking_stop(self->subscription);
     broker_subscription_leave(&self->consumer);
     backlog_checkpoint_end(self);
@@ -62,7 +62,7 @@ void broker_backlog_close(struct broker_backlog *backlog) {
 
 static void opening_advance(struct broker_backlog *self) {
     bool is_counted = self->counter.counted >= broker_topic_last_readable(self->topic) ||
-                      backlog_counter_rests(self);
+                      backlog_counter_is_paused(self);
     if (!self->may_open || (!is_counted && rt_timer_is_armed(&self->timeout))) return;
     rt_timer_cancel(&self->timeout);
     self->is_open = true;
@@ -70,7 +70,7 @@ static void opening_advance(struct broker_backlog *self) {
     self->events->opened(self->context, self->checkpoint.note, self->checkpoint.was_exact);
 }
 
-static void advance_run(struct rt_flush *flush) {
+static void on_flush(struct rt_flush *flush) {
     struct broker_backlog *self = rt_container_of(flush, struct broker_backlog, advance);
     backlog_appends_advance(self);
     if (self->err && self->topic) topic_leave(self);
@@ -116,7 +116,7 @@ static void on_topic_changed(struct broker_watcher *watcher) {
     struct broker_backlog *self = rt_container_of(watcher, struct broker_backlog, watcher);
     if (backlog_is_stream(self) && self->topic->state != BROKER_TOPIC_READY)
         backlog_fail(self, RT_ECLOSED);
-    backlog_change(self);
+    backlog_mark_changed(self);
 }
 
 // OPENING
@@ -192,14 +192,14 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                     .horizon.is_kept = options->keeps_horizon,
                                     .opening_flush.done = on_opening_flushed};
     broker_service_ref(service);
-    rt_flush_init(&self->advance, advance_run, "backlog.advance");
+    rt_flush_init(&self->advance, on_flush, "backlog.advance");
     rt_timer_init(&self->timeout, self->loop, on_timeout, "backlog.patience");
     backlog_counter_init(self);
     backlog_checkpoint_init(self);
     backlog_horizon_init(self);
     backlog_intake_init(self);
     backlog_appends_init(self);
-    if (options->stream) broker_backlog_limit(self, *options->stream);
+    if (options->stream) broker_backlog_set_limits(self, *options->stream);
     rt_buf_append(&self->placing->limits, rt_bytes_of(self->stream.limits));
     self->placing->queue_id = options->queue_id;
     self->placing->priority_max = options->priority_max;

@@ -96,7 +96,7 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
 void broker_backlog_replace(struct broker_backlog *backlog);  // deletes the other queue's messages
 void broker_backlog_close(struct broker_backlog *backlog);
 // Changes the limits of a stream. They are stored with the topic, and hold on any broker.
-void broker_backlog_limit(struct broker_backlog *backlog, struct broker_stream_limits limits);
+void broker_backlog_set_limits(struct broker_backlog *backlog, struct broker_stream_limits limits);
 // Sets a number that is stored soon, and again when the backlog ends.
 void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note);
 // How often a seek has brought acknowledged messages back.
@@ -159,7 +159,7 @@ struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlo
 // Returns true if the counts may be too low for a limit, since entries are being counted; `changed`
 // follows then. Returns false if the count stalls, as at an unreadable entry or through restarts.
 bool broker_backlog_awaits_count(struct broker_backlog *backlog);
-void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count);
+void broker_backlog_set_needs(struct broker_backlog *backlog, bool needs_bytes, bool needs_count);
 
 // Returns the oldest ready message of the highest priority, valid until the next call. If it
 // returns NULL, `changed` follows when there may be one.
@@ -192,8 +192,8 @@ void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_m
 // a queue does by itself has to happen in one region only.
 
 // Whether another region decides that the message has expired or exceeds a limit. The message's own
-// region decides, until it counts as lost, which is sooner after broker_backlog_note_client.
-void broker_backlog_note_client(struct broker_backlog *backlog);
+// region decides, until it counts as lost, which is sooner after broker_backlog_mark_has_clients.
+void broker_backlog_mark_has_clients(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
 // As queue_copies_check_sender (broker/parts/replication/queue_copies.h).
@@ -201,7 +201,7 @@ rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_byt
                                    const char *partition, struct rt_bytes entry);
 // For a queue that deletes itself when it is not used. With `asks` it returns whether the queue is
 // unused in all regions; if not, the caller asks again at `changed`, and after some seconds.
-bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks);
+bool broker_backlog_report_unused(struct broker_backlog *backlog, bool is_unused, bool asks);
 
 // OPERATIONS
 
@@ -221,7 +221,7 @@ bool broker_backlog_park(struct broker_backlog *backlog, struct broker_backlog_i
 void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_op *op);
 // Stores where the topic ends now, before an empty queue is deleted. If it has later entries when
 // the queue is removed (removal.h), it outlives the queue. The next opening forgets this end.
-void broker_backlog_note_end(struct broker_backlog *backlog, struct broker_backlog_op *op);
+void broker_backlog_store_end(struct broker_backlog *backlog, struct broker_backlog_op *op);
 // Acknowledges all ready messages, and flushes. No message can be taken meanwhile. It fails, and
 // removes nothing, if an entry that may be delayed cannot be read.
 void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op);

@@ -57,7 +57,7 @@ struct backlog_failures {
     uint32_t count;
 };
 
-static void save_soon(struct broker_backlog *self) {
+static void save_schedule(struct broker_backlog *self) {
     if (!rt_timer_is_armed(&self->checkpoint.delay))
         rt_timer_after(&self->checkpoint.delay, DELAY_MS * RT_NS_PER_MS);
 }
@@ -93,7 +93,7 @@ void backlog_failures_forget(struct broker_backlog *self, struct backlog_key key
     if (!failures) return;
     HASH_DEL(self->checkpoint.failures, failures);
     rt_free(failures);
-    save_soon(self);
+    save_schedule(self);
 }
 
 uint32_t broker_backlog_raise_failures(struct broker_backlog *backlog, struct broker_backlog_id id,
@@ -103,7 +103,7 @@ uint32_t broker_backlog_raise_failures(struct broker_backlog *backlog, struct br
     const uint32_t known = backlog_failures_of(backlog, key);
     if (known >= count) return known;
     failures_set(backlog, key, count);
-    save_soon(backlog);
+    save_schedule(backlog);
     return count;
 }
 
@@ -145,7 +145,7 @@ static void failures_decode(struct broker_backlog *self, const struct proto_ml_n
 
 // Each acknowledgement of a whole entry lowers this number, and neither appending nor trimming
 // changes it.
-static int64_t open_entries(const struct broker_backlog *self) {
+static int64_t unacked_entry_count(const struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
     return (int64_t)self->counter.counted - (int64_t)(acks->done + acks->behind);
 }
@@ -177,7 +177,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
     position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
-    values[OPEN_ENTRIES] = open_entries(self);
+    values[OPEN_ENTRIES] = unacked_entry_count(self);
     values[VAGUENESS] = counter->may_be_high ? -1 : 0;
     values[SURPLUS] = counter->surplus;
     values[BYTES] = (int64_t)counter->bytes;
@@ -220,14 +220,14 @@ void backlog_checkpoint_save(struct broker_backlog *self) {
     checkpoint_save(self, false);
 }
 
-static void on_delay_over(struct rt_timer *timer) {
+static void save_delay_fire(struct rt_timer *timer) {
     backlog_checkpoint_save(rt_container_of(timer, struct broker_backlog, checkpoint.delay));
 }
 
 void broker_backlog_keep_marks(struct broker_backlog *backlog) {
     if (!backlog->topic || !backlog->checkpoint.marks) return;
     backlog->checkpoint.keeps_marks = true;
-    save_soon(backlog);
+    save_schedule(backlog);
 }
 
 uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog) {
@@ -235,14 +235,14 @@ uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog) {
 }
 
 void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note) {
-    if (backlog->topic && note != backlog->checkpoint.note) save_soon(backlog);
+    if (backlog->topic && note != backlog->checkpoint.note) save_schedule(backlog);
     backlog->checkpoint.note = note;
 }
 
 void backlog_checkpoint_advance(struct broker_backlog *self) {
     if (self->counter.counted > self->checkpoint.counted + UNSAVED_ENTRIES_MAX ||
         self->counter.sifted > self->checkpoint.sifted + UNSAVED_ENTRIES_MAX)
-        save_soon(self);
+        save_schedule(self);
 }
 
 void backlog_checkpoint_end(struct broker_backlog *self) {
@@ -258,7 +258,7 @@ void backlog_checkpoint_end(struct broker_backlog *self) {
 // LOADING
 
 void backlog_checkpoint_init(struct broker_backlog *self) {
-    rt_timer_init(&self->checkpoint.delay, self->loop, on_delay_over, "backlog.checkpoint");
+    rt_timer_init(&self->checkpoint.delay, self->loop, save_delay_fire, "backlog.checkpoint");
 }
 
 static uint64_t position_decode(const struct broker_backlog *self, const int64_t *pair) {
@@ -304,8 +304,8 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     counter->has_delays = values[FLAGS] & DELAYS;
     counter->seeks_urgent = values[FLAGS] & URGENT;
     // A broker of 0.3 does not set the flag.
-    bool was_rewound =
-        values[FLAGS] & BROKER_QUEUE_WAS_REWOUND || open_entries(self) > values[OPEN_ENTRIES];
+    bool was_rewound = values[FLAGS] & BROKER_QUEUE_WAS_REWOUND ||
+                       unacked_entry_count(self) > values[OPEN_ENTRIES];
     checkpoint->note = values[NOTE];
     checkpoint->was_exact = is_new || was_closed;
     checkpoint->rewinds = (uint32_t)values[REWINDS] + was_rewound;
@@ -317,7 +317,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
                                     ? position_decode(self, &values[DELIVERED_LEDGER])
                                     : broker_ledger_list_last(backlog_spans(self));
     self->horizon.furthest = checkpoint->delivered;
-    backlog_counter_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
+    backlog_counter_begin(self, was_closed && unacked_entry_count(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
     if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_counter_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) counter->indexed = 0;

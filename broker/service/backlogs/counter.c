@@ -17,7 +17,7 @@ static uint64_t foreign_count(const struct broker_backlog *self) {
 }
 
 // Returns whether others have changed anything since the last call.
-static bool withdrawals_note(struct broker_backlog *self) {
+static bool withdrawals_update(struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
     const struct backlog_withdrawals former = self->counter.known;
     const struct backlog_withdrawals now = {
@@ -51,7 +51,7 @@ static void taken_remove_acked(struct broker_backlog *self) {
 // STARTING AGAIN
 
 // Until the entries are counted, batches and bytes would be missing from the counts.
-static void debt_note(struct broker_backlog *self) {
+static void recount_target_set(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     const uint64_t last = broker_topic_last_readable(self->topic);
     if (counter->is_irregular || counter->needs_bytes || counter->counted < last)
@@ -60,12 +60,12 @@ static void debt_note(struct broker_backlog *self) {
 
 void backlog_counter_restart(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
-    debt_note(self);
+    recount_target_set(self);
     if (counter->counted > counter->indexed) counter->indexed = counter->counted;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
     taken_remove_acked(self);
     counter->counted = backlog_acks(self)->done;
-    (void)withdrawals_note(self);
+    (void)withdrawals_update(self);
     counter->txn_changes = self->subscription->txn_changes;
     backlog_chains_clear(&counter->chains);
     backlog_weights_clear(&counter->weights);
@@ -105,13 +105,13 @@ void backlog_counter_check(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     const bool is_stale =
         counter->is_stale || counter->txn_changes != self->subscription->txn_changes;
-    if (!withdrawals_note(self) && !is_stale) return;
+    if (!withdrawals_update(self) && !is_stale) return;
     counter->txn_changes = self->subscription->txn_changes;
     counter->is_stale = false;
     taken_remove_acked(self);
     if (counter->keeps_weights) {
         if (!backlog_weighing_revise(self)) counter_discard(self);
-        if (backlog_weights_wanted(&counter->weights)) backlog_wake(self);
+        if (backlog_weights_next_to_read(&counter->weights)) backlog_wake(self);
         return;
     }
     counter->has_exact_bytes = false;
@@ -121,7 +121,7 @@ void backlog_counter_check(struct broker_backlog *self) {
 
 // Returns whether a count that may be too high has to be redone. Only a limit makes that worth
 // reading the entries again.
-static bool is_too_vague(const struct backlog_counter *counter) {
+static bool needs_recount(const struct backlog_counter *counter) {
     return counter->may_be_high && (counter->needs_count || counter->needs_bytes);
 }
 
@@ -130,19 +130,19 @@ static bool is_too_vague(const struct backlog_counter *counter) {
 void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_counter *counter = &self->counter;
     counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
-    (void)withdrawals_note(self);
-    debt_note(self);
+    (void)withdrawals_update(self);
+    recount_target_set(self);
     counter->has_exact_bytes &= is_current;
-    if (counter->has_delays || (counter->is_irregular && !is_current) || is_too_vague(counter) ||
+    if (counter->has_delays || (counter->is_irregular && !is_current) || needs_recount(counter) ||
         (counter->needs_bytes && !counter->has_exact_bytes))
         backlog_counter_restart(self);
 }
 
-void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count) {
+void broker_backlog_set_needs(struct broker_backlog *backlog, bool needs_bytes, bool needs_count) {
     if (backlog->topic && needs_count != backlog->counter.needs_count) backlog_wake(backlog);
     backlog->counter.needs_bytes = needs_bytes;
     backlog->counter.needs_count = needs_count;
-    if (backlog->topic && is_too_vague(&backlog->counter)) backlog_counter_restart(backlog);
+    if (backlog->topic && needs_recount(&backlog->counter)) backlog_counter_restart(backlog);
     if (backlog->topic && !backlog->counter.has_exact_bytes) bytes_forget(backlog);
 }
 
@@ -192,7 +192,7 @@ static void entry_discard(struct broker_backlog *self, uint64_t ordinal) {
     self->counter.known.acked++;
 }
 
-static void entry_sift(struct broker_backlog *self, const struct managed_entry *entry) {
+static void entry_drop_if_marker(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     if (entry->ordinal != self->counter.sifted + 1) return;
     self->counter.sifted++;
@@ -223,7 +223,7 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
     if (facts.deliver_at_ms > 0)
         backlog_counter_add_delay(self, entry->ordinal, facts.deliver_at_ms);
     else if (backlog_is_free(self, entry->ordinal))
-        backlog_urgent_notice(self, entry->ordinal, &facts);
+        backlog_urgent_add_if_marked(self, entry->ordinal, &facts);
     struct backlog_weight *weight = backlog_weight_new(self->loop, entry, &facts);
     for (uint32_t i = 0; i < weight->size_count; i++) mean_update(&self->counter, weight->sizes[i]);
     backlog_weighing_add(self, weight);
@@ -231,7 +231,7 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
 }
 
 // Weights are read ahead of the consumers, as memory for them becomes free.
-static void entry_supply(struct broker_backlog *self, const struct managed_entry *entry) {
+static void entry_weigh(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     if (!broker_ordinal_set_has(&self->counter.weights.unweighed, entry->ordinal)) return;
     const rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
@@ -252,26 +252,26 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
         if (read->first == counter->sifted + 1) counter->sifted = read->gone;
     }
     for (unsigned i = 0; !err && i < read->count; i++) {
-        entry_supply(self, &read->entries[i]);
+        entry_weigh(self, &read->entries[i]);
         if (read->entries[i].ordinal != counter->counted + 1)
-            entry_sift(self, &read->entries[i]);
+            entry_drop_if_marker(self, &read->entries[i]);
         else if (entry_count(self, &read->entries[i]))
             counter->counted++;
         else
             err = RT_EAGAIN;
     }
     if (err) rt_timer_retry(&counter->pause, RT_RETRY_NORMAL);
-    backlog_change(self);
+    backlog_mark_changed(self);
 }
 
-static bool rests_at(const struct broker_backlog *self, uint64_t ordinal) {
+static bool is_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
     const struct backlog_counter *counter = &self->counter;
     return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
            managed_ledger_reads_tiered(self->topic->log, ordinal);
 }
 
-bool backlog_counter_rests(const struct broker_backlog *self) {
-    return rests_at(self, self->counter.counted + 1);
+bool backlog_counter_is_paused(const struct broker_backlog *self) {
+    return is_paused_at(self, self->counter.counted + 1);
 }
 
 // Skips a large stretch in tiered storage, since a count is not worth the download. Dispatch
@@ -288,17 +288,17 @@ static void sifting_skip_large(struct broker_backlog *self) {
 // Returns the ordinal after which the counter reads next. Replication keeps adding markers, which
 // would be counted as messages. So a replicated queue reads unseen entries once, even while the
 // message counter rests.
-static uint64_t counter_pass(struct broker_backlog *self, uint64_t last) {
-    const uint64_t unweighed = backlog_weights_wanted(&self->counter.weights);
-    if (unweighed && !rests_at(self, unweighed)) return unweighed - 1;
+static uint64_t read_start_choose(struct broker_backlog *self, uint64_t last) {
+    const uint64_t unweighed = backlog_weights_next_to_read(&self->counter.weights);
+    if (unweighed && !is_paused_at(self, unweighed)) return unweighed - 1;
     if (self->counter.counted >= last) return UINT64_MAX;
-    if (!backlog_counter_rests(self)) return self->counter.counted;
+    if (!backlog_counter_is_paused(self)) return self->counter.counted;
     if (!self->topic->settings.replicates) return UINT64_MAX;
     sifting_skip_large(self);
     return self->counter.sifted;
 }
 
-static bool is_in_debt(const struct broker_backlog *self) {
+static bool is_count_behind(const struct broker_backlog *self) {
     const struct backlog_counter *counter = &self->counter;
     return (counter->needs_bytes || counter->needs_count) && counter->counted < counter->owed &&
            counter->counted < broker_topic_last_readable(self->topic);
@@ -320,13 +320,13 @@ static void on_progress_due(struct rt_timer *timer) {
     if (counted_ahead(self) > self->counter.furthest) return progress_await(self);
     self->counter.is_awaited = false;
     self->counter.is_overdue = true;
-    backlog_change(self);
+    backlog_mark_changed(self);
 }
 
 bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
     if (!backlog->topic) return false;
     backlog_counter_check(backlog);
-    if (!is_in_debt(backlog) || backlog->counter.is_overdue) return false;
+    if (!is_count_behind(backlog) || backlog->counter.is_overdue) return false;
     if (backlog->counter.is_awaited) return true;
     backlog->counter.is_awaited = true;
     progress_await(backlog);
@@ -346,13 +346,13 @@ void backlog_counter_advance(struct broker_backlog *self) {
     counter->counted = broker_acks_next_open(backlog_acks(self), counter->counted + 1) - 1;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
     counter->sifted = broker_acks_next_open(backlog_acks(self), counter->sifted + 1) - 1;
-    if ((counter->is_awaited || counter->is_overdue) && !is_in_debt(self)) {
+    if ((counter->is_awaited || counter->is_overdue) && !is_count_behind(self)) {
         counter->is_awaited = counter->is_overdue = false;
         rt_timer_cancel(&counter->progress);
         self->has_changed = true;
     }
     if (counter->is_reading || self->purges || rt_timer_is_armed(&counter->pause)) return;
-    const uint64_t passed = counter_pass(self, last);
+    const uint64_t passed = read_start_choose(self, last);
     if (passed >= last || (!counter->is_awaited && !backlog_may_read(self))) return;
     counter->is_reading = true;
     backlog_read(self, passed + 1, last, on_read, self);

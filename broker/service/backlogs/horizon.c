@@ -17,7 +17,7 @@ static void on_stored(struct broker_backlog_op *op, rt_err err) {
     struct broker_backlog *self = rt_container_of(op, struct broker_backlog, horizon.flush);
     self->horizon.is_flushing = false;
     if (!err) self->horizon.allowed = self->horizon.wanted;
-    backlog_change(self);
+    backlog_mark_changed(self);
 }
 
 bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backlog_id id) {
@@ -43,7 +43,7 @@ static bool horizon_is_too_far(const struct broker_backlog *self) {
 // Lowers a horizon that is too far ahead, but first lets the cursor create its ledger without one.
 // So no take waits for the metadata service, and the cursor's record, which stands in for a lost
 // ledger, has no outdated horizon.
-static void on_review(struct rt_timer *timer) {
+static void review_fire(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, horizon.review);
     struct backlog_horizon *horizon = &self->horizon;
     struct managed_cursor_stats cursor;
@@ -67,5 +67,5 @@ void backlog_horizon_advance(struct broker_backlog *self) {
 void backlog_horizon_init(struct broker_backlog *self) {
     self->horizon.allowed = self->horizon.wanted = BACKLOG_NO_HORIZON;
     self->horizon.flush.done = on_stored;
-    rt_timer_init(&self->horizon.review, self->loop, on_review, "backlog.horizon");
+    rt_timer_init(&self->horizon.review, self->loop, review_fire, "backlog.horizon");
 }

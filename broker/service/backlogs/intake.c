@@ -82,12 +82,12 @@ void broker_backlog_release(struct broker_backlog *backlog) {
     if (backlog->topic) backlog_intake_release(backlog);
 }
 
-static bool has_rivals(const struct broker_backlog *self) {
+static bool has_other_consumers(const struct broker_backlog *self) {
     return self->subscription->consumer_count > 1;
 }
 
 static void review_arm(struct broker_backlog *self) {
-    bool is_urgent = has_rivals(self) || self->intake.is_awaited;
+    bool is_urgent = has_other_consumers(self) || self->intake.is_awaited;
     if (!rt_timer_is_armed(&self->intake.review))
         rt_timer_after(&self->intake.review,
                        (is_urgent ? SHORT_REVIEW_MS : REVIEW_MS) * RT_NS_PER_MS);
@@ -96,17 +96,17 @@ static void review_arm(struct broker_backlog *self) {
 // Shrinks the window, and returns unused entries. Also rechecks an awaited message, which may have
 // gone to another consumer or been skipped without notice. Delayed entries stay, because they would
 // come back in the order of the log.
-static void on_review(struct rt_timer *timer) {
+static void review_fire(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, intake.review);
     struct backlog_intake *intake = &self->intake;
     bool was_used = intake->was_used;
     intake->was_used = false;
     intake->window = (intake->window + WINDOW_MIN) / 2;
-    if (intake->is_awaited) backlog_change(self);
+    if (intake->is_awaited) backlog_mark_changed(self);
     intake->is_awaited = false;
     if (!intake->count) return backlog_urgent_release(self);
     if (was_used) return review_arm(self);
-    if (has_rivals(self) || !first_entry(self)->was_delayed ||
+    if (has_other_consumers(self) || !first_entry(self)->was_delayed ||
         rt_budget_is_tight(backlog_budget(self)))
         return backlog_intake_release(self);
     if (intake->bytes > SMALL_BYTES) review_arm(self);
@@ -116,7 +116,7 @@ void backlog_intake_init(struct broker_backlog *self) {
     self->intake.window = WINDOW_MIN;
     rt_list_init(&self->intake.entries);
     rt_list_init(&self->urgent.entries);
-    rt_timer_init(&self->intake.review, self->loop, on_review, "backlog.intake");
+    rt_timer_init(&self->intake.review, self->loop, review_fire, "backlog.intake");
 }
 
 void backlog_intake_end(struct broker_backlog *self) {
@@ -130,7 +130,7 @@ void backlog_intake_end(struct broker_backlog *self) {
 // DELIVERIES
 
 // Returns the bytes of the entries that the subscription has read and not dispatched.
-static size_t bytes_at_hand(const struct broker_subscription *subscription) {
+static size_t buffered_bytes(const struct broker_subscription *subscription) {
     if (!subscription->has_entries) return 0;
     const struct managed_read *read = &subscription->reading->read;
     size_t bytes = 0;
@@ -146,7 +146,7 @@ static bool lacks_memory(const struct broker_backlog *self) {
     const struct rt_budget *budget = backlog_budget(self);
     if (!rt_budget_is_tight(budget)) return false;
     return self->intake.count ||
-           rt_budget_is_tight_without(budget, bytes_at_hand(self->subscription));
+           rt_budget_is_tight_without(budget, buffered_bytes(self->subscription));
 }
 
 bool backlog_intake_is_full(const struct broker_backlog *self) {
@@ -213,7 +213,7 @@ static bool may_be_repeated(const struct broker_backlog *self,
 void backlog_intake_add(struct broker_backlog *self, const struct broker_delivery *delivery) {
     const struct broker_entry_facts *facts = delivery->facts;
     const struct managed_entry *stored = delivery->entry;
-    backlog_change(self);
+    backlog_mark_changed(self);
     if (facts->is_chunk && !chunk_collect(self, delivery)) return;
     struct read_entry *entry = rt_alloc(sizeof(*entry));
     *entry = (struct read_entry){.ordinal = stored->ordinal,
@@ -300,7 +300,7 @@ static void window_fill(struct broker_backlog *self) {
 }
 
 // Returns true if an entry of a higher priority has to be read first, and frees capacity for it.
-static bool yields(struct broker_backlog *self, const struct read_entry *entry) {
+static bool priority_yield(struct broker_backlog *self, const struct read_entry *entry) {
     if (!self->subscription->is_ranked ||
         !broker_priorities_have_higher(self->subscription, entry->priority))
         return false;
@@ -318,9 +318,9 @@ const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *
         if (!may_unpack(backlog, entry)) return NULL;
         if (ready_message_find(backlog, entry)) break;
     }
-    intake->was_used |= !has_rivals(backlog);
+    intake->was_used |= !has_other_consumers(backlog);
     window_fill(backlog);
-    if (!entry || yields(backlog, entry)) {
+    if (!entry || priority_yield(backlog, entry)) {
         const struct broker_backlog_counts counts = broker_backlog_counts(backlog);
         intake->is_awaited = counts.ready || counts.may_have_more;
         if (intake->is_awaited) review_arm(backlog);

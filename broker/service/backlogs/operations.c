@@ -49,11 +49,11 @@ static void operation_defer(struct operation *self, void (*run)(struct rt_task *
     rt_defer(self->backlog->loop, &self->task);
 }
 
-static void closed_run(struct rt_task *task) {
+static void end_as_closed(struct rt_task *task) {
     operation_end(rt_container_of(task, struct operation, task), RT_ECLOSED);
 }
 
-static void success_run(struct rt_task *task) {
+static void end_as_success(struct rt_task *task) {
     operation_end(rt_container_of(task, struct operation, task), RT_OK);
 }
 
@@ -66,7 +66,7 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 }
 
 static void flush_start(struct operation *self) {
-    if (!self->backlog->topic) return operation_defer(self, closed_run);
+    if (!self->backlog->topic) return operation_defer(self, end_as_closed);
     managed_cursor_flush(self->backlog->subscription->cursor, &self->flush, on_flushed);
 }
 
@@ -74,9 +74,9 @@ void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_
     flush_start(operation_new(backlog, op));
 }
 
-void broker_backlog_note_end(struct broker_backlog *backlog, struct broker_backlog_op *op) {
+void broker_backlog_store_end(struct broker_backlog *backlog, struct broker_backlog_op *op) {
     struct operation *self = operation_new(backlog, op);
-    if (!backlog->topic) return operation_defer(self, closed_run);
+    if (!backlog->topic) return operation_defer(self, end_as_closed);
     struct managed_ledger *log = backlog->topic->log;
     const struct proto_ml_position end = broker_ledger_list_end(managed_ledger_spans(log));
     rt_buf_print(&self->value, "%" PRId64 ":%" PRId64, end.ledger, end.entry);
@@ -93,7 +93,7 @@ struct parked {
 
 static void on_parked(struct queue_park *park, rt_err err) {
     struct parked *parked = rt_container_of(park, struct parked, park);
-    operation_defer(parked->operation, err ? closed_run : success_run);
+    operation_defer(parked->operation, err ? end_as_closed : end_as_success);
     rt_free(parked);
 }
 
@@ -103,7 +103,7 @@ bool broker_backlog_park(struct broker_backlog *backlog, struct broker_backlog_i
     struct operation *self = operation_new(backlog, op);
     const struct backlog_key key = backlog_key_of(backlog, id);
     if (!key.ordinal) {
-        operation_defer(self, backlog->topic ? success_run : closed_run);
+        operation_defer(self, backlog->topic ? end_as_success : end_as_closed);
         return true;
     }
     const uint64_t distance = id.batch_size || id.index >= key.ordinal ? 0 : id.index;
@@ -134,29 +134,29 @@ static void entry_purge(struct broker_backlog *backlog, uint64_t ordinal) {
     }
 }
 
-static void delayed_keep(struct operation *self) {
+static void delayed_uncount(struct operation *self) {
     if (self->known_delays)
         self->known_delays--;
     else if (self->op->purged)
         self->op->purged--;
 }
 
-static void purge_run(struct rt_task *task) {
+static void purge_continue(struct rt_task *task) {
     struct operation *self = rt_container_of(task, struct operation, task);
     struct broker_backlog *backlog = self->backlog;
     for (unsigned i = 0; backlog->topic; i++) {
         self->next = broker_acks_next_open(backlog_acks(backlog), self->next);
         if (self->next > self->last) break;
-        if (i == PURGE_STEP_ENTRIES) return operation_defer(self, purge_run);
+        if (i == PURGE_STEP_ENTRIES) return operation_defer(self, purge_continue);
         if (backlog_is_delayed(backlog, self->next))
-            delayed_keep(self);
+            delayed_uncount(self);
         else
             entry_purge(backlog, self->next);
         self->next++;
     }
     backlog->purges--;
     if (backlog->topic) backlog_counter_restart(backlog);
-    backlog_change(backlog);
+    backlog_mark_changed(backlog);
     flush_start(self);
 }
 
@@ -171,7 +171,7 @@ static void purge_prepare(struct operation *self) {
         !broker_delaying_count(backlog->topic))
         (void)broker_subscription_skip(backlog->subscription, self->last);
     self->next = 1;
-    purge_run(&self->task);
+    purge_continue(&self->task);
 }
 
 static void on_delays_read(void *context, const struct managed_read *read, rt_err err) {
@@ -181,7 +181,7 @@ static void on_delays_read(void *context, const struct managed_read *read, rt_er
         self->next = read->gone + 1;
     } else if (err) {
         backlog->purges--;
-        backlog_change(backlog);
+        backlog_mark_changed(backlog);
         return operation_end(self, err);
     }
     for (unsigned i = 0; !err && i < read->count; i++) {
@@ -197,11 +197,11 @@ static void on_delays_read(void *context, const struct managed_read *read, rt_er
 
 void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op) {
     struct operation *self = operation_new(backlog, op);
-    if (!backlog->topic) return operation_defer(self, closed_run);
+    if (!backlog->topic) return operation_defer(self, end_as_closed);
     op->purged = backlog->purges++ ? 0 : broker_backlog_counts(backlog).ready;
     self->known_delays = broker_delaying_count(backlog->topic);
     self->last = broker_topic_last_readable(backlog->topic);
-    queue_copies_note_removal(backlog->topic, self->last);
+    queue_copies_record_removal(backlog->topic, self->last);
     backlog_intake_release(backlog);
     purge_prepare(self);
 }
@@ -264,7 +264,7 @@ static void on_fetched(void *context, const struct managed_read *read, rt_err er
     backlog_read(self->backlog, self->next, self->last, on_fetched, self);
 }
 
-static void gone_run(struct rt_task *task) {
+static void end_as_gone(struct rt_task *task) {
     operation_end(rt_container_of(task, struct operation, task), RT_ENOTFOUND);
 }
 
@@ -274,8 +274,8 @@ void broker_backlog_fetch(struct broker_backlog *backlog, struct broker_backlog_
     bool is_gone = !key.ordinal || backlog_is_acked(backlog, key);
     if (!is_gone && key.batch_size) return backlog_fetch_in_batch(backlog, key.ordinal, id, op);
     struct operation *self = operation_new(backlog, op);
-    if (!backlog->topic) return operation_defer(self, closed_run);
-    if (is_gone) return operation_defer(self, gone_run);
+    if (!backlog->topic) return operation_defer(self, end_as_closed);
+    if (is_gone) return operation_defer(self, end_as_gone);
     self->id = id;
     self->next = self->last = key.ordinal;
     backlog_read(backlog, self->next, self->last, on_fetched, self);

@@ -2,7 +2,7 @@
 #include "broker/parts/replication/queue_copies.h"
 #include "broker/service/backlogs/state.h"
 
-void broker_backlog_note_client(struct broker_backlog *backlog) {
+void broker_backlog_mark_has_clients(struct broker_backlog *backlog) {
     backlog->has_clients = true;
 }
 
@@ -19,7 +19,7 @@ rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_byt
                           : RT_EAGAIN;
 }
 
-bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks) {
+bool broker_backlog_report_unused(struct broker_backlog *backlog, bool is_unused, bool asks) {
     if (!backlog->topic) return false;
     queue_copies_set_unused(backlog->topic, is_unused);
     return is_unused && asks && queue_copies_are_unused(backlog->topic);

@@ -17,7 +17,7 @@
 
 enum { LOADS_MAX = 7 };
 
-static void placing_step(struct backlog_placing *self, rt_err err);
+static void placing_continue(struct backlog_placing *self, rt_err err);
 
 static void placing_end(struct backlog_placing *self, rt_err err) {
     struct broker_topic *topic = self->placed = self->topic;
@@ -44,7 +44,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     if (err) return placing_end(self, err);
     self->topic = wait->topic;
     broker_topic_hold(self->topic);
-    placing_step(self, RT_OK);
+    placing_continue(self, RT_OK);
 }
 
 static void on_topic_ended(struct broker_ending *ending, rt_err err) {
@@ -53,7 +53,7 @@ static void on_topic_ended(struct broker_ending *ending, rt_err err) {
     backlog_placing_start(self);
 }
 
-static void load_run(struct rt_task *task) {
+static void topic_load(struct rt_task *task) {
     struct backlog_placing *self = rt_container_of(task, struct backlog_placing, start);
     struct broker_name name;
     if (broker_name_parse(rt_buf_bytes(&self->full), &name)) return placing_end(self, RT_EINVAL);
@@ -68,7 +68,7 @@ static void load_run(struct rt_task *task) {
 }
 
 void backlog_placing_start(struct backlog_placing *self) {
-    rt_task_init(&self->start, load_run, "backlog.placing");
+    rt_task_init(&self->start, topic_load, "backlog.placing");
     rt_defer(self->service->loop, &self->start);
 }
 
@@ -82,9 +82,9 @@ static void on_marked(struct managed_op *op, rt_err err) {
         broker_topic_override(topic, &settings);
         broker_topic_configure(topic, &settings);
         if (!broker_topic_is_queue(topic) || topic->overrides)
-            broker_topics_overridden(topic->topics, &topic->name);
+            broker_topics_reload_overrides(topic->topics, &topic->name);
     }
-    placing_step(self, err);
+    placing_continue(self, err);
 }
 
 static struct proto_ml_property property_if(bool is_set, const char *key, const char *value) {
@@ -120,7 +120,7 @@ static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
 }
 
 // Returns the value of BROKER_WIDE_PRIORITY_PROPERTY, which is empty for few priorities.
-static const char *wide_value(struct backlog_placing *self) {
+static const char *wide_priority_text(struct backlog_placing *self) {
     if (self->priority_max <= PRIORITY_MAX) return "";
     snprintf(self->wide_text, sizeof(self->wide_text), "%u", self->priority_max);
     return self->wide_text;
@@ -149,7 +149,7 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
     if (!id && broker_topic_is_stream(topic) && !is_adopted(topic))
         self->properties[5] = property_if(false, BROKER_LOG_SOURCE_RETENTION, "");
     self->properties[6] = property_if(backlog_topic_is_of_queues(topic), FORMER_PROPERTY, "true");
-    self->properties[7] = property_if(id, BROKER_WIDE_PRIORITY_PROPERTY, wide_value(self));
+    self->properties[7] = property_if(id, BROKER_WIDE_PRIORITY_PROPERTY, wide_priority_text(self));
     self->properties[8] = property_if(false, BACKLOG_END_PROPERTY, "");
     if (id) self->properties[4].value = rt_buf_bytes(&self->limits);
     managed_ledger_change(topic->log, &self->op, mark_edit, on_marked);
@@ -169,7 +169,7 @@ static bool property_change(struct backlog_placing *self, const char *key, struc
 // CREATING AND DELETING
 
 static void on_subscribed(struct broker_wait *wait, rt_err err) {
-    placing_step(rt_container_of(wait, struct backlog_placing, wait), err);
+    placing_continue(rt_container_of(wait, struct backlog_placing, wait), err);
 }
 
 static void subscription_create(struct backlog_placing *self) {
@@ -183,7 +183,7 @@ static void subscription_create(struct backlog_placing *self) {
 }
 
 static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
-    placing_step(rt_container_of(ending, struct backlog_placing, ending), err);
+    placing_continue(rt_container_of(ending, struct backlog_placing, ending), err);
 }
 
 static void subscription_delete(struct backlog_placing *self) {
@@ -261,7 +261,7 @@ static void dead_queue_remove(struct backlog_placing *self) {
     broker_topic_drop(topic);
 }
 
-static void placing_step(struct backlog_placing *self, rt_err err) {
+static void placing_continue(struct backlog_placing *self, rt_err err) {
     struct broker_topic *topic = self->topic;
     if (err || topic->state != BROKER_TOPIC_READY) return placing_end(self, RT_EAGAIN);
     self->found_id = broker_topic_queue_id(topic);
@@ -279,7 +279,8 @@ static void placing_step(struct backlog_placing *self, rt_err err) {
         property_change(self, BROKER_QUEUE_SOURCE_PROPERTY, rt_buf_bytes(&self->source)))
         return;
     // A queue that release 0.3 has made lacks this property.
-    if (property_change(self, BROKER_WIDE_PRIORITY_PROPERTY, rt_bytes_of(wide_value(self)))) return;
+    if (property_change(self, BROKER_WIDE_PRIORITY_PROPERTY, rt_bytes_of(wide_priority_text(self))))
+        return;
     if (self->limits.size) return placing_end(self, RT_OK);
     if (!self->subscription) return subscription_create(self);
     if (!self->subscription->cursor) return subscription_delete(self);

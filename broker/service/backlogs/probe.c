@@ -17,7 +17,7 @@ static bool has_messages(struct broker_topic *topic, uint64_t queue_id) {
     return subscription && broker_subscription_backlog(subscription);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct probe *self = rt_container_of(wait, struct probe, wait);
     self->done(self->context, !err && has_messages(wait->topic, self->queue_id));
     rt_free(self);
@@ -27,6 +27,6 @@ void broker_backlog_probe(struct broker_service *service, const struct broker_na
                           uint64_t queue_id, broker_backlog_probed_fn *done, void *context) {
     struct probe *self = RT_NEW(struct probe);
     *self = (struct probe){
-        .wait.done = on_topic, .queue_id = queue_id, .done = done, .context = context};
+        .wait.done = on_topic_loaded, .queue_id = queue_id, .done = done, .context = context};
     broker_topic_get(service->topics, topic, &self->wait, false);
 }

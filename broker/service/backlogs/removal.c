@@ -24,13 +24,13 @@ static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
     visit_end(rt_container_of(ending, struct visit, ending), err);
 }
 
-static void on_partition(struct broker_wait *wait, rt_err err) {
+static void on_partition_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     if (err) return visit_end(visit, err == RT_ENOTFOUND ? RT_OK : err);
     struct broker_subscription *found =
         broker_topic_subscription(wait->topic, visit->request->bytes);
     // A new producer may just be creating the subscription (attach/queue_search.h).
-    if (!found && broker_topic_subscribing(wait->topic)) return visit_end(visit, RT_EBUSY);
+    if (!found && broker_topic_subscribing_count(wait->topic)) return visit_end(visit, RT_EBUSY);
     if (!found || !found->cursor || !broker_subscription_feeds_queue(found))
         return visit_end(visit, RT_OK);
     // A consumer that is disconnected would create the subscription again.
@@ -39,10 +39,10 @@ static void on_partition(struct broker_wait *wait, rt_err err) {
     broker_topic_unsubscribe(found, &visit->ending);
 }
 
-static void request_run(struct broker_remote_request *request) {
+static void unsubscribe_serve(struct broker_remote_request *request) {
     struct visit *visit = RT_NEW(struct visit);
     visit->request = request;
-    visit->wait.done = on_partition;
+    visit->wait.done = on_partition_loaded;
     broker_topic_get(request->service->topics, request->topic, &visit->wait, false);
 }
 
@@ -62,7 +62,7 @@ static void on_inspected(struct backlog_placing *placing, rt_err err) {
     backlog_placing_free(placing);
 }
 
-static void inspection_run(struct broker_remote_request *request) {
+static void inspection_serve(struct broker_remote_request *request) {
     struct backlog_placing *placing = backlog_placing_new(request->service, request->topic->full);
     placing->done = on_inspected;
     placing->context = request;
@@ -72,9 +72,9 @@ static void inspection_run(struct broker_remote_request *request) {
 void broker_backlog_removals_serve(struct broker_service *service) {
     broker_remote_handler_add(
         service, &(struct broker_remote_handler){.name = BROKER_BACKLOG_FOREIGN_HANDLER,
-                                                 .run = inspection_run});
-    broker_remote_handler_add(service,
-                              &(struct broker_remote_handler){.name = HANDLER, .run = request_run});
+                                                 .run = inspection_serve});
+    broker_remote_handler_add(
+        service, &(struct broker_remote_handler){.name = HANDLER, .run = unsubscribe_serve});
 }
 
 // AT THE OWNER OF THE QUEUE'S TOPIC
@@ -96,24 +96,24 @@ static void removal_end(struct removal *self, rt_err err) {
     rt_free(self);
 }
 
-static void partition_ask(struct removal *self);
+static void partition_unsubscribe(struct removal *self);
 
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
     struct removal *self = rt_container_of(call, struct removal, call);
     (void)answer;
     if (refusal) return removal_end(self, RT_EAGAIN);
     if (--self->partition < 0) return removal_end(self, RT_OK);
-    partition_ask(self);
+    partition_unsubscribe(self);
 }
 
-static void partition_ask(struct removal *self) {
+static void partition_unsubscribe(struct removal *self) {
     struct rt_buf full = {0};
     broker_partition_name(&self->source, self->partition, &full);
     self->call = (struct broker_remote_call){.handler = HANDLER,
                                              .topic = rt_buf_bytes(&full),
                                              .bytes = self->request.source_subscription,
-                                             .done = on_answer};
+                                             .done = on_reply};
     broker_remote_call_start(self->service, &self->call);
     rt_buf_fini(&full);
 }
@@ -122,7 +122,7 @@ static void on_partitions(struct broker_partitions_query *query, rt_err err) {
     struct removal *self = rt_container_of(query, struct removal, query);
     if (err) return removal_end(self, err == RT_ENOTFOUND ? RT_OK : err);
     self->partition = (int64_t)query->partitions - 1;
-    partition_ask(self);
+    partition_unsubscribe(self);
 }
 
 static void on_removed(struct backlog_placing *placing, rt_err err) {

@@ -36,7 +36,7 @@ struct broker_replay {
     struct broker_backlog_message message;
 };
 
-static bool is_placed(const struct broker_replay *self) {
+static bool has_position(const struct broker_replay *self) {
     return self->place.origin >= BROKER_REPLAY_OFFSET;
 }
 
@@ -62,7 +62,7 @@ static void entries_release(struct broker_replay *self) {
 }
 
 // A consumer that is slow or stuck must not keep memory that others wait for.
-static void on_review(struct rt_timer *timer) {
+static void review_fire(struct rt_timer *timer) {
     struct broker_replay *self = rt_container_of(timer, struct broker_replay, review);
     if (!self->was_used || rt_budget_is_scarce(rt_flight_budget(timer->loop, self->account)))
         return entries_release(self);
@@ -95,7 +95,8 @@ static void unpacking_begin(struct broker_replay *self, const struct broker_poll
 }
 
 // Sets `message` to the next one of the entry, and returns its offset; -1: it has no more.
-static int64_t entry_step(struct broker_replay *self, const struct broker_polled_entry *entry) {
+static int64_t entry_next_message(struct broker_replay *self,
+                                  const struct broker_polled_entry *entry) {
     if (self->unpacking.message) {
         backlog_unpacking_next(&self->unpacking);
     } else {
@@ -155,7 +156,7 @@ static void search_start(struct broker_replay *self) {
 }
 
 // Corrects an offset that is out of range. Returns false if the poll has failed for another reason.
-static bool range_mend(struct broker_replay *self) {
+static bool position_clamp(struct broker_replay *self) {
     const struct broker_offset_bounds *bounds = &self->item->bounds;
     const int64_t asked = self->item->polled.begin;
     if (self->item->outcome != BROKER_OFFSETS_OUT_OF_RANGE || bounds->start < 0) return false;
@@ -175,7 +176,7 @@ static void on_polled(struct broker_poll_round *round) {
     self->is_busy = false;
     if (!self->changed) return replay_free(self);
     if (outcome && outcome != BROKER_OFFSETS_NOT_KNOWN) {
-        const bool goes_on = was_rewound || range_mend(self);
+        const bool goes_on = was_rewound || position_clamp(self);
         broker_poll_item_remove(self->item);
         self->item = NULL;
         if (!goes_on) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
@@ -200,7 +201,7 @@ static void round_start(struct broker_replay *self) {
 
 static void on_pause_over(struct rt_timer *timer) {
     struct broker_replay *self = rt_container_of(timer, struct broker_replay, pause);
-    if (is_placed(self)) return self->changed(self->context);
+    if (has_position(self)) return self->changed(self->context);
     search_start(self);
 }
 
@@ -223,21 +224,21 @@ struct broker_replay *broker_replay_open(struct broker_service *service, struct 
         rt_panic("a replay has an invalid topic");
     self->account = rt_account_get(rt_loop_machine(service->loop), self->name.tenant);
     rt_timer_init(&self->pause, service->loop, on_pause_over, "backlog.replay_pause");
-    rt_timer_init(&self->review, service->loop, on_review, "backlog.replay_review");
-    if (!is_placed(self)) search_start(self);
+    rt_timer_init(&self->review, service->loop, review_fire, "backlog.replay_review");
+    if (!has_position(self)) search_start(self);
     return self;
 }
 
 bool broker_replay_place(const struct broker_replay *replay, struct broker_replay_start *place) {
     *place = replay->place;
-    return is_placed(replay);
+    return has_position(replay);
 }
 
 const struct broker_backlog_message *broker_replay_next(struct broker_replay *replay,
                                                         int64_t *offset) {
     replay->was_used = true;
     while (replay->has_entries && replay->used < replay->item->polled.count) {
-        *offset = entry_step(replay, &replay->item->polled.entries[replay->used]);
+        *offset = entry_next_message(replay, &replay->item->polled.entries[replay->used]);
         if (*offset < replay->place.value) continue;
         replay->place = (struct broker_replay_start){BROKER_REPLAY_REACHED, *offset + 1};
         return &replay->message;
@@ -248,7 +249,7 @@ const struct broker_backlog_message *broker_replay_next(struct broker_replay *re
 }
 
 void broker_replay_rewind(struct broker_replay *replay, int64_t offset) {
-    if (!is_placed(replay) || offset < 0 || offset >= replay->place.value) return;
+    if (!has_position(replay) || offset < 0 || offset >= replay->place.value) return;
     entries_release(replay);
     replay->polled_from = replay->place.value = offset;
     broker_poll_hurry(replay->poll);

@@ -86,28 +86,28 @@ void backlog_rereading_end(struct broker_backlog *self) {
 
 // DECODING
 
-static struct rt_bytes bytes_keep(struct backlog_section *section, struct rt_bytes bytes) {
+static struct rt_bytes bytes_copy(struct backlog_section *section, struct rt_bytes bytes) {
     section->bytes += bytes.size;
     return bytes.size ? rt_arena_copy(&section->arena, bytes) : RT_BYTES_LITERAL("");
 }
 
-static void message_keep(struct backlog_section *section, struct broker_message message) {
+static void message_copy(struct backlog_section *section, struct broker_message message) {
     size_t size = message.properties_count * sizeof(*message.properties);
     struct proto_pulsar_property *properties = size ? rt_arena_alloc(&section->arena, size) : NULL;
     for (size_t i = 0; properties && i < message.properties_count; i++) {
-        properties[i].key = bytes_keep(section, message.properties[i].key);
-        properties[i].value = bytes_keep(section, message.properties[i].value);
+        properties[i].key = bytes_copy(section, message.properties[i].key);
+        properties[i].value = bytes_copy(section, message.properties[i].value);
     }
     message.properties = properties;
     message.payload = rt_slice_hold(message.payload);
-    message.key = bytes_keep(section, message.key);
-    message.ordering_key = bytes_keep(section, message.ordering_key);
+    message.key = bytes_copy(section, message.key);
+    message.ordering_key = bytes_copy(section, message.ordering_key);
     // All messages of an entry share the producer name and the schema version.
     const struct broker_message *first = section_message(section, 0);
     message.producer_name =
-        first ? first->producer_name : bytes_keep(section, message.producer_name);
+        first ? first->producer_name : bytes_copy(section, message.producer_name);
     message.schema_version =
-        first ? first->schema_version : bytes_keep(section, message.schema_version);
+        first ? first->schema_version : bytes_copy(section, message.schema_version);
     section->bytes += sizeof(message) + size;
     rt_buf_append(&section->messages, RT_BYTES(&message, sizeof(message)));
 }
@@ -123,7 +123,7 @@ static rt_err section_fill(struct backlog_section *section, struct rt_slice entr
     for (; unpacking.message; backlog_unpacking_next(&unpacking)) {
         section->bytes += unpacking.message->payload.size;
         if (unpacking.index / SECTION_MESSAGES == section->key.first_index / SECTION_MESSAGES)
-            message_keep(section, *unpacking.message);
+            message_copy(section, *unpacking.message);
     }
     backlog_unpacking_close(&unpacking);
     section->backlog->cache->bytes += section->bytes;
@@ -163,7 +163,7 @@ static void section_serve(struct backlog_section *section, rt_err err) {
     sections_trim(&self->cache->expiry);
 }
 
-static void serving_run(struct rt_task *task) {
+static void deferred_serve(struct rt_task *task) {
     section_serve(rt_container_of(task, struct backlog_section, serving), RT_OK);
 }
 
@@ -180,7 +180,7 @@ static struct backlog_section *section_read(struct broker_backlog *self, struct 
     section->backlog = self;
     rt_list_init(&section->fetches);
     rt_list_init(&section->link);
-    rt_task_init(&section->serving, serving_run, "backlog.section");
+    rt_task_init(&section->serving, deferred_serve, "backlog.section");
     HASH_ADD(hh, self->sections, key, sizeof(key), section);
     backlog_read(self, key.ordinal, key.ordinal, on_read, section);
     return section;

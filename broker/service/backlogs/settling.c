@@ -23,7 +23,7 @@ static void entry_ack(struct broker_backlog *self, uint64_t ordinal,
     broker_consumer_ack(&self->consumer, id);
     self->counter.known.partial_acks += self->subscription->partial_acks - partial_acks;
     bool is_finished = !id->unacked_words || broker_acks_has(backlog_acks(self), ordinal);
-    backlog_counter_settle(&self->counter, ordinal, count, is_finished);
+    backlog_counter_record_ack(&self->counter, ordinal, count, is_finished);
 }
 
 void backlog_ack_in_batch(struct broker_backlog *self, struct backlog_key key, uint32_t count) {

@@ -73,7 +73,7 @@ static struct ledger_client *client_of(const struct broker_spill *self) {
     return self->service->topics->storage->context.ledgers;
 }
 
-static void tidy_later(struct broker_spill *self) {
+static void cleanup_schedule(struct broker_spill *self) {
     rt_flush_later(self->service->loop, &self->tidy);
 }
 
@@ -84,13 +84,13 @@ static void on_ledger_closed(struct ledger_op *op, rt_err err) {
     struct spill_ledger *ledger = rt_container_of(op, struct spill_ledger, op);
     (void)err;
     ledger->is_busy = false;
-    tidy_later(ledger->spill);
+    cleanup_schedule(ledger->spill);
 }
 
 static void current_retire(struct broker_spill *self) {
     struct spill_ledger *ledger = self->current;
     self->current = NULL;
-    tidy_later(self);
+    cleanup_schedule(self);
     if (!ledger->pages) return;
     ledger->is_busy = true;
     ledger_close(ledger->handle, &ledger->op, on_ledger_closed);
@@ -104,7 +104,7 @@ static void on_ledger_deleted(struct ledger_op *op, rt_err err) {
                     self->record_path, rt_err_name(err));
     rt_list_remove(&ledger->link);
     rt_free(ledger);
-    tidy_later(self);
+    cleanup_schedule(self);
 }
 
 static void ledger_discard(struct broker_spill *self, struct spill_ledger *ledger) {
@@ -116,7 +116,7 @@ static void ledger_discard(struct broker_spill *self, struct spill_ledger *ledge
     ledger_delete(client_of(self), &ledger->op, id, on_ledger_deleted);
 }
 
-static void tidy_run(struct rt_flush *flush) {
+static void cleanup_flush(struct rt_flush *flush) {
     struct broker_spill *self = rt_container_of(flush, struct broker_spill, tidy);
     struct broker_service *service = self->service;
     if (self->is_closed && (self->is_writing || self->is_reading)) return;
@@ -140,7 +140,7 @@ static void on_idle(struct rt_timer *timer) {
 void broker_spill_free_page(struct broker_spill *spill, const struct broker_spill_page *page) {
     assert(page->ledger->pages);
     if (--page->ledger->pages) return;
-    if (page->ledger != spill->current) return tidy_later(spill);
+    if (page->ledger != spill->current) return cleanup_schedule(spill);
     rt_timer_after(&spill->idle, IDLE_MS * RT_NS_PER_MS);
 }
 
@@ -153,7 +153,7 @@ static void write_end(struct broker_spill *self, rt_err err) {
     rt_slice_drop(&self->write.parts[1]);
     rt_timer_cancel(&self->write.pause);
     self->is_writing = false;
-    if (self->is_closed) return tidy_later(self);
+    if (self->is_closed) return cleanup_schedule(self);
     if (!err) ledger->pages++;
     bool is_spent = ledger && (err || ledger->bytes >= LEDGER_BYTES ||
                                ledger->bytes >= self->limit_bytes / LEDGERS_MIN);
@@ -299,7 +299,7 @@ static void on_read(struct ledger_read *range, rt_err err) {
     struct rt_slice bytes = {self->read.slab, self->read.slab->data, self->read.filled};
     self->is_reading = false;
     if (self->is_closed)
-        tidy_later(self);
+        cleanup_schedule(self);
     else
         self->events->read(self->context, bytes, err);
     rt_slice_drop(&bytes);
@@ -332,7 +332,7 @@ struct broker_spill *broker_spill_open(struct broker_service *service,
     rt_list_init(&self->ledgers);
     rt_timer_init(&self->idle, service->loop, on_idle, "spill.idle");
     rt_timer_init(&self->write.pause, service->loop, on_pause_over, "spill.busy");
-    rt_flush_init(&self->tidy, tidy_run, "spill.tidy");
+    rt_flush_init(&self->tidy, cleanup_flush, "spill.tidy");
     broker_service_ref(service);
     return self;
 }
@@ -340,5 +340,5 @@ struct broker_spill *broker_spill_open(struct broker_service *service,
 void broker_spill_close(struct broker_spill *spill) {
     spill->is_closed = true;
     rt_timer_cancel(&spill->idle);
-    tidy_later(spill);
+    cleanup_schedule(spill);
 }

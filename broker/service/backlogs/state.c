@@ -14,7 +14,7 @@ void backlog_wake(struct broker_backlog *self) {
     rt_flush_later(self->loop, &self->advance);
 }
 
-void backlog_change(struct broker_backlog *self) {
+void backlog_mark_changed(struct broker_backlog *self) {
     self->has_changed = true;
     backlog_wake(self);
 }
@@ -54,13 +54,14 @@ bool backlog_is_ready(const struct broker_backlog *self, struct backlog_key key)
 
 // READING
 
-static void on_memory(struct rt_account_wait *wait) {
-    backlog_change(rt_container_of(wait, struct broker_backlog, memory_wait));
+static void on_memory_available(struct rt_account_wait *wait) {
+    backlog_mark_changed(rt_container_of(wait, struct broker_backlog, memory_wait));
 }
 
 bool backlog_may_read(struct broker_backlog *self) {
     if (!rt_budget_is_tight(backlog_budget(self))) return true;
-    rt_account_await_memory(self->topic->account, self->loop, &self->memory_wait, on_memory);
+    rt_account_await_memory(self->topic->account, self->loop, &self->memory_wait,
+                            on_memory_available);
     return false;
 }
 

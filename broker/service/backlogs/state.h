@@ -188,7 +188,7 @@ static inline bool backlog_is_delayed(const struct broker_backlog *self, uint64_
 
 // state.c
 void backlog_wake(struct broker_backlog *self);    // it advances at the end of the turn
-void backlog_change(struct broker_backlog *self);  // the same, with the event `changed`
+void backlog_mark_changed(struct broker_backlog *self);  // the same, with the event `changed`
 void backlog_fail(struct broker_backlog *self, rt_err err);
 void backlog_operation_end(struct broker_backlog *self);
 // Returns a key with the ordinal 0 if the topic has no such message, or the backlog has left it.
@@ -207,7 +207,7 @@ void backlog_counter_init(struct broker_backlog *self);
 // Goes on from the checkpoint. `is_current`: the cursor has not changed since then.
 void backlog_counter_begin(struct broker_backlog *self, bool is_current);
 // Whether the counter may leave the next entry uncounted, because that lies in tiered storage.
-bool backlog_counter_rests(const struct broker_backlog *self);
+bool backlog_counter_is_paused(const struct broker_backlog *self);
 void backlog_counter_advance(struct broker_backlog *self);
 void backlog_counter_restart(struct broker_backlog *self);
 void backlog_counter_check(struct broker_backlog *self);  // notices what others have withdrawn
@@ -237,8 +237,8 @@ void backlog_weighing_supply(struct broker_backlog *self, struct backlog_weight 
 bool backlog_weighing_revise(struct broker_backlog *self);
 void backlog_counter_take(struct backlog_counter *counter, uint64_t ordinal, size_t size);
 // Called when the backlog has acknowledged `count` messages of the entry.
-void backlog_counter_settle(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
-                            bool is_finished);
+void backlog_counter_record_ack(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
+                                bool is_finished);
 
 // checkpoint.c
 void backlog_checkpoint_init(struct broker_backlog *self);
@@ -276,8 +276,8 @@ void backlog_intake_end(struct broker_backlog *self);
 
 // urgent.c
 void backlog_urgent_add(struct broker_backlog *self, uint64_t ordinal);
-void backlog_urgent_notice(struct broker_backlog *self, uint64_t ordinal,
-                           const struct broker_entry_facts *facts);
+void backlog_urgent_add_if_marked(struct broker_backlog *self, uint64_t ordinal,
+                                  const struct broker_entry_facts *facts);
 // Whether an urgent message goes before the oldest one. Sets `head`, unless it is being read.
 bool backlog_urgent_overtakes(struct broker_backlog *self, uint64_t oldest);
 void backlog_urgent_take(struct broker_backlog *self);

@@ -17,7 +17,7 @@ struct start_search {
     struct broker_backlog *backlog;
 };
 
-void broker_backlog_limit(struct broker_backlog *backlog, struct broker_stream_limits limits) {
+void broker_backlog_set_limits(struct broker_backlog *backlog, struct broker_stream_limits limits) {
     snprintf(backlog->stream.limits, sizeof(backlog->stream.limits), "%lld,%lld,%lld",
              (long long)limits.age_ms, (long long)limits.bytes, (long long)limits.segment_bytes);
     backlog->stream.is_saved = false;
@@ -77,7 +77,7 @@ void backlog_stream_locate_start(struct broker_backlog *self) {
     self->stream.start = bounds.start;
     self->stream.is_locating = true;
     self->operations++;
-    broker_offsets_ask(self->topic, &search->query);
+    broker_offsets_query(self->topic, &search->query);
 }
 
 // A stream opens only once each new entry gets its offset.

@@ -25,8 +25,8 @@ void backlog_urgent_add(struct broker_backlog *self, uint64_t ordinal) {
     (void)broker_ordinal_set_add(&self->urgent.ordinals, ordinal);
 }
 
-void backlog_urgent_notice(struct broker_backlog *self, uint64_t ordinal,
-                           const struct broker_entry_facts *facts) {
+void backlog_urgent_add_if_marked(struct broker_backlog *self, uint64_t ordinal,
+                                  const struct broker_entry_facts *facts) {
     if (backlog_entry_is_plain(facts) &&
         has_property(&facts->parts, BROKER_BACKLOG_URGENT_PROPERTY))
         backlog_urgent_add(self, ordinal);
@@ -59,7 +59,7 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     struct urgent_entry *entry = context;
     struct broker_backlog *self = entry->backlog;
     struct broker_entry_facts facts;
-    if (--self->urgent.reads == 0) backlog_change(self);
+    if (--self->urgent.reads == 0) backlog_mark_changed(self);
     if (err || !read->count || read->entries->ordinal != entry->ordinal ||
         broker_entry_facts(rt_slice_bytes(read->entries->payload), &facts)) {
         (void)broker_ordinal_set_remove(&self->urgent.ordinals, entry->ordinal);

@@ -43,8 +43,8 @@ static int64_t ready_bytes(const struct broker_backlog *self, const struct backl
 
 // Returns `count`, and marks it as provisional: it holds only until others change something, or the
 // backlog is closed.
-static uint32_t count_for_now(struct backlog_counter *counter, struct backlog_weight *weight,
-                              uint32_t count) {
+static uint32_t provisional_count(struct backlog_counter *counter, struct backlog_weight *weight,
+                                  uint32_t count) {
     counter->may_be_low = counter->is_irregular = weight->is_provisional = true;
     return count;
 }
@@ -61,13 +61,13 @@ static uint32_t unheld_count(const struct broker_backlog *self, struct backlog_k
 static uint32_t chunk_count(struct broker_backlog *self, struct backlog_weight *weight) {
     struct backlog_counter *counter = &self->counter;
     if (broker_chunk_is_spent(self->subscription, &weight->chunk, weight->ordinal))
-        return count_for_now(counter, weight, 0);
+        return provisional_count(counter, weight, 0);
     const enum backlog_chunk_role role =
         backlog_chains_add(&counter->chains, backlog_acks(self), weight->ordinal, &weight->chunk);
     if (role != BACKLOG_CHUNK_STRAY) return role == BACKLOG_CHUNK_COMPLETES;
     if (weight->size_count && backlog_taken_has(&self->taken, first_key(weight)))
         weight->bytes -= weight->sizes[0];
-    return count_for_now(counter, weight, 0);
+    return provisional_count(counter, weight, 0);
 }
 
 // Returns the number of messages that the entry adds to the count. For an entry that another
@@ -82,18 +82,18 @@ static uint32_t message_count(struct broker_backlog *self, struct backlog_weight
     if (weight->is_chunk && (foreign || is_in_txn))
         backlog_chains_forget(&counter->chains, &weight->chunk.key);
     if (foreign && (weight->is_chunk || weight->batch_size))
-        return count_for_now(counter, weight, foreign->messages);
-    if (is_in_txn) return count_for_now(counter, weight, unheld_count(self, first_key(weight)));
+        return provisional_count(counter, weight, foreign->messages);
+    if (is_in_txn) return provisional_count(counter, weight, unheld_count(self, first_key(weight)));
     if (weight->is_chunk) return chunk_count(self, weight);
     if (!weight->batch_size) return 1;
-    if (backlog_is_delayed(self, ordinal)) return count_for_now(counter, weight, 1);
+    if (backlog_is_delayed(self, ordinal)) return provisional_count(counter, weight, 1);
     return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal),
                                   weight->batch_size);
 }
 
 // Sets the entry's shares of the counts. Returns whether they may change without an acknowledgement
 // of the entry.
-static bool weigh(struct broker_backlog *self, struct backlog_weight *weight) {
+static bool weight_compute(struct broker_backlog *self, struct backlog_weight *weight) {
     weight->bytes = 0;
     weight->is_provisional = false;
     const uint32_t count = message_count(self, weight);
@@ -111,7 +111,7 @@ static void bytes_change(struct backlog_counter *counter, int64_t change) {
 
 void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *weight) {
     struct backlog_counter *counter = &self->counter;
-    const bool is_unsettled = weigh(self, weight);
+    const bool is_unsettled = weight_compute(self, weight);
     counter->surplus += weight->surplus;
     bytes_change(counter, weight->bytes);
     if (!counter->keeps_weights) return rt_free(weight);
@@ -119,7 +119,7 @@ void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *we
 }
 
 void backlog_weighing_supply(struct broker_backlog *self, struct backlog_weight *weight) {
-    const bool is_unsettled = weigh(self, weight);
+    const bool is_unsettled = weight_compute(self, weight);
     backlog_weights_add(&self->counter.weights, weight, is_unsettled);
 }
 
@@ -132,8 +132,8 @@ void backlog_counter_take(struct backlog_counter *counter, uint64_t ordinal, siz
 }
 
 // A copy of a last chunk can be left with a share, which the next revision takes back.
-void backlog_counter_settle(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
-                            bool is_finished) {
+void backlog_counter_record_ack(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
+                                bool is_finished) {
     struct backlog_weight *weight = backlog_weights_find(&counter->weights, ordinal);
     const int64_t change = is_finished - (int64_t)count;
     counter->known.acked += is_finished;
@@ -189,7 +189,7 @@ bool backlog_weighing_revise(struct broker_backlog *self) {
             backlog_weights_remove(weights, at);
             continue;
         }
-        if (!weigh(self, weight)) (void)broker_ordinal_set_remove(&weights->unsettled, at);
+        if (!weight_compute(self, weight)) (void)broker_ordinal_set_remove(&weights->unsettled, at);
         counter->surplus += weight->surplus;
         bytes += weight->bytes;
     }

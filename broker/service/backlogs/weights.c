@@ -108,7 +108,7 @@ void backlog_weights_remove(struct backlog_weights *self, uint64_t ordinal) {
     rt_free(weight);
 }
 
-uint64_t backlog_weights_wanted(const struct backlog_weights *self) {
+uint64_t backlog_weights_next_to_read(const struct backlog_weights *self) {
     const uint64_t first = broker_ordinal_set_next(&self->unweighed, 1);
     return first && self->memory < memory_limit(self) / 2 ? first : 0;
 }

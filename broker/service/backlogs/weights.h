@@ -44,7 +44,7 @@ void backlog_weights_add(struct backlog_weights *self, struct backlog_weight *we
 struct backlog_weight *backlog_weights_find(const struct backlog_weights *self, uint64_t ordinal);
 void backlog_weights_remove(struct backlog_weights *self, uint64_t ordinal);
 // Returns the first unweighed entry if there is free memory for many weights, otherwise 0.
-uint64_t backlog_weights_wanted(const struct backlog_weights *self);
+uint64_t backlog_weights_next_to_read(const struct backlog_weights *self);
 void backlog_weights_clear(struct backlog_weights *self);
 
 #endif

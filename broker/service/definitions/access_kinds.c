@@ -98,8 +98,8 @@ static void access_read(struct broker_definition_worker *worker) {
     broker_tables_sync(self->tables, &self->sync);
 }
 
-static rt_err value_merge(struct broker_table_edit *edit, size_t item, json_t **value,
-                          struct rt_why *why) {
+static rt_err value_replace(struct broker_table_edit *edit, size_t item, json_t **value,
+                            struct rt_why *why) {
     (void)item;
     (void)why;
     json_decref(*value);
@@ -196,7 +196,7 @@ static void access_open(struct broker_definition_worker *worker, enum broker_tab
                                             .items = &self->item,
                                             .count = 1,
                                             .arena = &self->arena,
-                                            .merge = value_merge,
+                                            .merge = value_replace,
                                             .done = on_edited};
     broker_tables_watch(self->tables, &self->watch);
 }

@@ -8,7 +8,7 @@
 #include "broker/service/manage/management.h"
 #include "broker/service/manage/table_edits.h"
 
-static struct broker_definitions *all_of(const struct broker_service *service) {
+static struct broker_definitions *definitions_of(const struct broker_service *service) {
     return service->management->definitions;
 }
 
@@ -16,14 +16,14 @@ static struct broker_definitions *all_of(const struct broker_service *service) {
 
 void broker_definitions_register(struct broker_service *service,
                                  const struct broker_definition_kind *kind, void *context) {
-    struct broker_definitions *self = service->management ? all_of(service) : NULL;
+    struct broker_definitions *self = service->management ? definitions_of(service) : NULL;
     if (!self) return;  // a test without a whole broker
     assert(self->kind_count < DEFINITIONS_KINDS_MAX && !self->survey);
     self->kinds[self->kind_count++] = (struct registered_kind){kind, context};
 }
 
 json_t *broker_definitions_kinds(const struct broker_service *service) {
-    const struct broker_definitions *self = all_of(service);
+    const struct broker_definitions *self = definitions_of(service);
     json_t *kinds = json_object();
     for (size_t i = 0; i < self->kind_count; i++)
         json_object_set_new(kinds, self->kinds[i].kind->name,
@@ -42,13 +42,13 @@ struct note {
     struct rt_arena arena;
 };
 
-static void note_give(struct broker_service *service, struct rt_bytes name, const char *kind,
-                      const char *key, bool is_explicit) {
-    struct definitions_space *space = definitions_space_find(all_of(service), name);
-    if (space) definitions_space_note(space, kind, key, is_explicit);
+static void change_deliver(struct broker_service *service, struct rt_bytes name, const char *kind,
+                           const char *key, bool is_explicit) {
+    struct definitions_space *space = definitions_space_find(definitions_of(service), name);
+    if (space) definitions_space_notify(space, kind, key, is_explicit);
 }
 
-static void on_note_returned(struct rt_task *task) {
+static void on_change_returned(struct rt_task *task) {
     struct note *note = rt_container_of(task, struct note, task);
     struct broker_service *caller = note->caller;
     rt_arena_fini(&note->arena);
@@ -56,17 +56,17 @@ static void on_note_returned(struct rt_task *task) {
     broker_service_unref(caller);
 }
 
-static void on_note(struct rt_task *task) {
+static void on_change_posted(struct rt_task *task) {
     struct note *note = rt_container_of(task, struct note, task);
-    note_give(note->caller, note->space, note->kind, note->key, note->is_explicit);
-    rt_task_init(task, on_note_returned, "definitions.note_returned");
+    change_deliver(note->caller, note->space, note->kind, note->key, note->is_explicit);
+    rt_task_init(task, on_change_returned, "definitions.note_returned");
     rt_post(note->caller->loop, task);
 }
 
-void broker_definitions_note(struct broker_service *service, struct rt_bytes space,
-                             const char *kind, const char *key, bool is_explicit) {
-    if (!service->management || !all_of(service)) return;
-    if (!service->index) return note_give(service, space, kind, key, is_explicit);
+void broker_definitions_notify(struct broker_service *service, struct rt_bytes space,
+                               const char *kind, const char *key, bool is_explicit) {
+    if (!service->management || !definitions_of(service)) return;
+    if (!service->index) return change_deliver(service, space, kind, key, is_explicit);
     struct note *note = RT_NEW(struct note);
     note->caller = service;
     note->space = rt_arena_copy(&note->arena, space);
@@ -74,24 +74,27 @@ void broker_definitions_note(struct broker_service *service, struct rt_bytes spa
     note->key = rt_arena_text(&note->arena, rt_bytes_of(key));
     note->is_explicit = is_explicit;
     broker_service_ref(service);
-    rt_task_init(&note->task, on_note, "definitions.note");
+    rt_task_init(&note->task, on_change_posted, "definitions.note");
     rt_post(service->all[0]->loop, &note->task);
 }
 
 // REPORTS
 
-static struct definitions_space *spaces_of(const struct broker_service *service) {
-    return service && service->management && all_of(service) ? all_of(service)->spaces : NULL;
+static struct definitions_space *namespaces_of(const struct broker_service *service) {
+    return service && service->management && definitions_of(service)
+               ? definitions_of(service)->spaces
+               : NULL;
 }
 
 bool broker_definitions_are_comparing(const struct broker_service *service) {
-    const struct definitions_space *at = spaces_of(service);
+    const struct definitions_space *at = namespaces_of(service);
     while (at && !definitions_peers_are_comparing(at)) at = at->hh.next;
     return at != NULL;
 }
 
 // The keeper of the first replicated namespace reports the users, so that they count once.
-static void users_tell(const struct broker_definitions *self, struct broker_gap_report *report) {
+static void user_gaps_report(const struct broker_definitions *self,
+                             struct broker_gap_report *report) {
     const struct definitions_space *first = NULL;
     const struct broker_table *users = NULL;
     for (const struct definitions_space *at = self->spaces; at; at = at->hh.next) {
@@ -107,7 +110,7 @@ static void users_tell(const struct broker_definitions *self, struct broker_gap_
     if (gap.count) report->add(report, &gap);
 }
 
-static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+static void gaps_report(struct broker_gap_source *source, struct broker_gap_report *report) {
     const struct broker_definitions *self =
         rt_container_of(source, struct broker_definitions, gaps);
     for (const struct definitions_space *at = self->spaces; at; at = at->hh.next) {
@@ -117,10 +120,10 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
                                 "AMQP's queues and Kafka's groups, which stay local until "
                                 "'namespaces set-replicated-definitions' is run",
                                 1);
-        definitions_workers_tell(at, report);
-        definitions_peers_tell(at, report);
+        definitions_workers_report_gaps(at, report);
+        definitions_peers_report_gaps(at, report);
     }
-    users_tell(self, report);
+    user_gaps_report(self, report);
 }
 
 // OPENING AND CLOSING
@@ -133,11 +136,11 @@ void broker_definitions_open(struct broker_service *first) {
     struct broker_definitions *self = RT_NEW(struct broker_definitions);
     self->service = first;
     self->clusters = json_object();
-    self->gaps.tell = gaps_tell;
+    self->gaps.tell = gaps_report;
     for (; self->kind_count < sizeof(kinds) / sizeof(kinds[0]); self->kind_count++)
         self->kinds[self->kind_count].kind = kinds[self->kind_count];
     first->management->definitions = self;
-    first->management->note = broker_definitions_note;
+    first->management->note = broker_definitions_notify;
     first->management->withdraw = definitions_withdraw;
 }
 

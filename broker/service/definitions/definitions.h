@@ -103,8 +103,8 @@ struct broker_definition_state broker_definition_state(struct broker_definition_
 // Tells the keeper that the key may have changed. `is_explicit`: a user has just set the value. A
 // note that is lost delays the change until the next `list`. A key that ends with '/' also stands
 // for the keys that begin with it. Does nothing unless the namespace is replicated.
-void broker_definitions_note(struct broker_service *service, struct rt_bytes space,
-                             const char *kind, const char *key, bool is_explicit);
+void broker_definitions_notify(struct broker_service *service, struct rt_bytes space,
+                               const char *kind, const char *key, bool is_explicit);
 
 // For the region's status: whether a keeper on this broker awaits the first answer of a cluster.
 bool broker_definitions_are_comparing(const struct broker_service *service);
@@ -119,8 +119,8 @@ struct broker_definitions_intake {
     // `records` is no list or too long, and with RT_EAGAIN if the sender has to repeat the request.
     void (*done)(struct broker_definitions_intake *intake, rt_err err, json_t *answer);
 };
-void broker_definitions_take(struct broker_service *service,
-                             struct broker_definitions_intake *intake);
+void broker_definitions_receive(struct broker_service *service,
+                                struct broker_definitions_intake *intake);
 // Returns the names of the kinds that this broker has, each with whether it is optional.
 json_t *broker_definitions_kinds(const struct broker_service *service);
 

@@ -63,7 +63,7 @@ void followed_refresh(struct followed *self) {
     if (!self->is_busy) rt_timer_after(&self->timer, 0);
 }
 
-static void on_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+static void on_watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     (void)event;
     followed_refresh(rt_container_of(watch, struct followed, watch));
 }
@@ -75,7 +75,7 @@ struct followed *followed_start(struct broker_service *service, const char *path
                               .changed = changed,
                               .owner = owner,
                               .path = rt_strdup(path),
-                              .watch.fired = on_fired,
+                              .watch.fired = on_watch_fired,
                               .lists = lists};
     broker_service_ref(service);
     rt_timer_init(&self->timer, service->loop, on_timer, "definitions.followed");

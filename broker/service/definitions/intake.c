@@ -30,8 +30,8 @@ static const char *refusal_of(const struct taking *self, const char *name) {
     return NULL;
 }
 
-static void record_take(struct taking *self, struct broker_definition *record,
-                        struct definitions_write *write) {
+static void record_merge(struct taking *self, struct broker_definition *record,
+                         struct definitions_write *write) {
     const struct definitions_table *table = &self->space->table;
     const struct broker_definition *stored = definitions_find(table, record->kind, record->key);
     const char *refusal = refusal_of(self, record->kind);
@@ -60,8 +60,8 @@ static int64_t local_ms_of(const struct taking *self, const json_t *age) {
 
 // A record that is not understood, as of a later release, does not block the others. `names` has
 // the records that were taken, since one write cannot have a record twice.
-static void json_take(struct taking *self, const json_t *json, json_t *names,
-                      struct definitions_write *write) {
+static void json_record_merge(struct taking *self, const json_t *json, json_t *names,
+                              struct definitions_write *write) {
     char name[BROKER_DEFINITION_NAME_SIZE];
     struct broker_definition record;
     bool is_valid = !broker_definition_read(json, false, &record);
@@ -73,7 +73,7 @@ static void json_take(struct taking *self, const json_t *json, json_t *names,
     if (is_valid) {
         json_object_set_new(names, name, json_null());
         record.local_ms = local_ms_of(self, json_object_get(json, "age"));
-        record_take(self, &record, write);
+        record_merge(self, &record, write);
     } else {
         json_object_set_new(self->refused, record.kind ? record.kind : "unknown",
                             json_string("a record is not understood there"));
@@ -81,7 +81,7 @@ static void json_take(struct taking *self, const json_t *json, json_t *names,
     broker_definition_fini(&record);
 }
 
-static json_t *answer_of(const struct taking *self) {
+static json_t *reply_build(const struct taking *self) {
     const struct definitions_table *table = &self->space->table;
     json_t *buckets = json_array();
     for (size_t i = 0; i < DEFINITIONS_BUCKETS; i++)
@@ -94,13 +94,13 @@ static json_t *answer_of(const struct taking *self) {
 
 static void on_stored(void *owner, rt_err err) {
     struct taking *self = owner;
-    self->intake->done(self->intake, err ? RT_EAGAIN : RT_OK, err ? NULL : answer_of(self));
+    self->intake->done(self->intake, err ? RT_EAGAIN : RT_OK, err ? NULL : reply_build(self));
     json_decref(self->refused);
     rt_free(self);
 }
 
-void broker_definitions_take(struct broker_service *service,
-                             struct broker_definitions_intake *intake) {
+void broker_definitions_receive(struct broker_service *service,
+                                struct broker_definitions_intake *intake) {
     struct broker_definitions *all = service->management->definitions;
     struct definitions_space *space = definitions_space_find(all, rt_bytes_of(intake->space));
     const json_t *records = intake->records;
@@ -114,7 +114,7 @@ void broker_definitions_take(struct broker_service *service,
     *self = (struct taking){.intake = intake, .space = space, .refused = json_object()};
     json_t *names = json_object();
     for (size_t i = 0; i < json_array_size(records); i++)
-        json_take(self, json_array_get(records, i), names, write);
+        json_record_merge(self, json_array_get(records, i), names, write);
     json_decref(names);
     definitions_write_start(write, on_stored, self);
 }

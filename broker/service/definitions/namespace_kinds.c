@@ -90,7 +90,7 @@ static void steps_begin(struct view *self, void (*then)(struct view *self)) {
     self->flat = NULL;
 }
 
-static void flat_get(struct view *self, void (*then)(struct view *self)) {
+static void flat_record_load(struct view *self, void (*then)(struct view *self)) {
     if (self->flat && !self->is_outdated) return then(self);
     steps_begin(self, then);
     broker_steps_read_current(&self->steps, on_record);
@@ -106,7 +106,7 @@ static void keys_report(struct view *self) {
 }
 
 static void view_list(struct broker_definition_worker *worker) {
-    flat_get(worker->state, keys_report);
+    flat_record_load(worker->state, keys_report);
 }
 
 static void value_report(struct view *self) {
@@ -115,7 +115,7 @@ static void value_report(struct view *self) {
 }
 
 static void view_read(struct broker_definition_worker *worker) {
-    flat_get(worker->state, value_report);
+    flat_record_load(worker->state, value_report);
 }
 
 static bool record_change(struct broker_steps *steps, json_t *record) {
@@ -157,7 +157,7 @@ static void view_close(struct broker_definition_worker *worker) {
     view_free(self);
 }
 
-static json_t *object_within(json_t *outer, const char *name) {
+static json_t *member_get_or_add(json_t *outer, const char *name) {
     if (!json_is_object(json_object_get(outer, name)))
         json_object_set_new(outer, name, json_object());
     return json_object_get(outer, name);
@@ -196,7 +196,7 @@ static rt_err setting_put(json_t *record, const struct broker_definition_worker 
     json_t *pair = json_pack("{sO*}", worker->key, worker->value);
     rt_err err = broker_queue_properties_check(&space, pair, BROKER_QUEUE_OF_TOPICS, why);
     json_decref(pair);
-    if (!err) member_put(object_within(record, "properties"), worker->key, worker->value);
+    if (!err) member_put(member_get_or_add(record, "properties"), worker->key, worker->value);
     return err;
 }
 
@@ -273,8 +273,8 @@ static rt_err grant_put(json_t *record, const struct broker_definition_worker *w
                                strcmp(member, "subscription_auth_roles") == 0);
     is_valid = is_valid && (!worker->value || json_is_true(worker->value));
     if (is_valid) {
-        json_t *outer = object_within(object_within(record, "auth_policies"), member);
-        json_t *lists = topic ? object_within(outer, topic) : outer;
+        json_t *outer = member_get_or_add(member_get_or_add(record, "auth_policies"), member);
+        json_t *lists = topic ? member_get_or_add(outer, topic) : outer;
         list_put(lists, name, item, worker->value != NULL);
         if (topic && !json_object_size(lists)) json_object_del(outer, topic);
     }

@@ -46,7 +46,7 @@ static rt_err claims_find(const struct claims *self, json_t *value) {
     const struct broker_table *table = NULL;
     const struct broker_entry *entry;
     rt_err err = broker_tables_get(self->tables, BROKER_TABLE_OWNERS, self->edit.space, &table);
-    for (size_t i = 0; !err && !(err = broker_table_neighbour(table, self->bucket, i, &entry));
+    for (size_t i = 0; !err && !(err = broker_table_bucket_entry(table, self->bucket, i, &entry));
          i++) {
         const struct broker_name_owner *claim = broker_owner_claim_of(entry->value, self->cluster);
         if (claim)
@@ -79,7 +79,7 @@ static void claims_list(struct broker_definition_worker *worker) {
     const rt_err err =
         broker_tables_get(self->tables, BROKER_TABLE_OWNERS, self->edit.space, &table);
     for (unsigned bucket = 0; !err && bucket < BROKER_SPACE_TABLE_BUCKETS; bucket++) {
-        if (broker_table_neighbour(table, bucket, 0, &entry) != RT_ENOTFOUND)
+        if (broker_table_bucket_entry(table, bucket, 0, &entry) != RT_ENOTFOUND)
             broker_definition_found(worker, own_key(self, bucket, &arena));
     }
     rt_arena_fini(&arena);

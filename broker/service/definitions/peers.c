@@ -40,7 +40,7 @@ struct peer {
     int64_t repaired[DEFINITIONS_BUCKETS];  // both digests when a bucket was last sent whole
 };
 
-static void on_answer(struct replication_web_request *request);
+static void on_reply(struct replication_web_request *request);
 
 static uint64_t pause_ms(const struct peer *self) {
     return COMPARE_MS + (uint64_t)SPACE_MS * HASH_COUNT(self->space->all->spaces);
@@ -48,7 +48,7 @@ static uint64_t pause_ms(const struct peer *self) {
 
 // SENDING
 
-static json_t *batch_take(struct peer *self) {
+static json_t *batch_build(struct peer *self) {
     json_t *records = json_array();
     size_t size = 0;
     void *next;
@@ -70,7 +70,7 @@ static json_t *batch_take(struct peer *self) {
     return records;
 }
 
-static void failure_note(struct peer *self, const char *why) {
+static void failure_record(struct peer *self, const char *why) {
     const struct rt_backoff retries = {RT_RETRY_SHORT.first_ms, pause_ms(self)};
     bool is_lasting = ++self->failures == FAILURES_LOGGED;
     json_object_update(self->unsent, self->flying);
@@ -90,9 +90,9 @@ static void on_timer(struct rt_timer *timer) {
     enum offload_custody_state custody =
         offload_custody_state(self->service->topics->storage->offload);
     if (custody != OFFLOAD_CUSTODY_HELD)
-        return failure_note(self, "this cluster may be a copy, and has not been adopted");
-    if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
-    json_t *records = self->is_compared ? batch_take(self) : json_array();
+        return failure_record(self, "this cluster may be a copy, and has not been adopted");
+    if (!self->cluster.web_url) return failure_record(self, self->flaw.text);
+    json_t *records = self->is_compared ? batch_build(self) : json_array();
     bool has_records = json_array_size(records) > 0;
     if (has_records) rt_json_print(records, &body);
     rt_buf_append(&body, RT_BYTES("", 1));
@@ -100,7 +100,7 @@ static void on_timer(struct rt_timer *timer) {
     broker_name_encode(rt_bytes_of(definitions_cluster(self->space)), &path);
     rt_buf_append(&path, RT_BYTES("", 1));
     self->is_requesting = true;
-    self->request.done = on_answer;
+    self->request.done = on_reply;
     replication_web_request(&self->request, self->service->loop, &self->cluster,
                             has_records ? "POST" : "GET", (const char *)path.data,
                             (const char *)body.data);
@@ -112,7 +112,7 @@ static void on_timer(struct rt_timer *timer) {
 // COMPARING
 
 // Returns whether the terms have changed, so that refused records may be accepted now.
-static bool terms_take(struct peer *self, const json_t *answer) {
+static bool terms_update(struct peer *self, const json_t *answer) {
     json_t *terms = json_object_get(answer, "terms");
     bool have_changed = !json_equal(terms, self->terms);
     json_decref(self->terms);
@@ -148,9 +148,9 @@ static void buckets_compare(struct peer *self, const json_t *buckets, bool repai
 
 // A successful comparison does not clear the failures while records are unsent, since it does not
 // show that records are accepted.
-static void answer_take(struct peer *self, const json_t *answer) {
+static void reply_apply(struct peer *self, const json_t *answer) {
     bool was_comparison = !json_object_size(self->flying);
-    bool repairs = terms_take(self, answer) || was_comparison;
+    bool repairs = terms_update(self, answer) || was_comparison;
     json_object_clear(self->flying);
     buckets_compare(self, json_object_get(answer, "buckets"), repairs);
     bool has_more = json_object_size(self->unsent) > 0;
@@ -164,17 +164,17 @@ static void answer_take(struct peer *self, const json_t *answer) {
     rt_timer_after(&self->timer, has_more ? 0 : pause_ms(self) * RT_NS_PER_MS);
 }
 
-static void refusal_take(struct peer *self, const json_t *answer) {
+static void refusal_record(struct peer *self, const json_t *answer) {
     const char *reason = json_string_value(json_object_get(answer, "reason"));
     const int status = self->request.status;
     char why[DEFINITIONS_WHY_SIZE];
     self->lacks_route =
         status == 405 || (status == 404 && (!reason || strcmp(reason, BROKER_NO_ROUTE) == 0));
-    if (self->lacks_route) return failure_note(self, "it runs Apache Pulsar or an older Geminga");
-    if (self->request.lacks_token) return failure_note(self, "there is no token for it");
-    if (!status) return failure_note(self, "its admin API does not answer");
+    if (self->lacks_route) return failure_record(self, "it runs Apache Pulsar or an older Geminga");
+    if (self->request.lacks_token) return failure_record(self, "there is no token for it");
+    if (!status) return failure_record(self, "its admin API does not answer");
     snprintf(why, sizeof(why), "its admin API answered %d: %s", status, reason ? reason : "");
-    failure_note(self, why);
+    failure_record(self, why);
 }
 
 // THE LIFE OF A PEER
@@ -199,7 +199,7 @@ static void peer_maybe_free(struct peer *self) {
     rt_defer(self->service->loop, &self->closed);
 }
 
-static void on_answer(struct replication_web_request *request) {
+static void on_reply(struct replication_web_request *request) {
     struct peer *self = rt_container_of(request, struct peer, request);
     json_t *answer = NULL;
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&request->answer), &answer, NULL));  // it is refused
@@ -209,9 +209,9 @@ static void on_answer(struct replication_web_request *request) {
         peer_maybe_free(self);
     else if (request->status == 200 &&
              json_array_size(json_object_get(answer, "buckets")) == DEFINITIONS_BUCKETS)
-        answer_take(self, answer);
+        reply_apply(self, answer);
     else
-        refusal_take(self, answer);
+        refusal_record(self, answer);
     json_decref(answer);
 }
 
@@ -268,7 +268,7 @@ static bool has_peer(const struct definitions_space *space, const char *name) {
     return false;
 }
 
-void definitions_peers_review(struct definitions_space *space) {
+void definitions_peers_update(struct definitions_space *space) {
     for (struct rt_list *node = space->peers.next, *next; node != &space->peers; node = next) {
         struct peer *peer = rt_container_of(node, struct peer, link);
         next = node->next;
@@ -298,8 +298,8 @@ bool definitions_peers_are_comparing(const struct definitions_space *space) {
     return false;
 }
 
-void definitions_peers_tell(const struct definitions_space *space,
-                            struct broker_gap_report *report) {
+void definitions_peers_report_gaps(const struct definitions_space *space,
+                                   struct broker_gap_report *report) {
     char subject[2 * DEFINITIONS_WHY_SIZE];
     rt_list_each (node, &space->peers) {
         const struct peer *peer = rt_container_of(node, struct peer, link);

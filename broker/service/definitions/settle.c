@@ -21,7 +21,7 @@ static enum definition_step publish(const struct comparison *c, enum broker_defi
     return DEFINITION_REST;
 }
 
-static enum definition_step apply(const struct comparison *c) {
+static enum definition_step apply_request(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     here->is_pending = true;
     here->is_own = false;
@@ -37,7 +37,7 @@ static enum definition_step keep_own(const struct comparison *c) {
 // Called when the subject is missing here. The record of a subject that no cluster has must not
 // stay for ever, so a cluster that loses the subject says so, and a cluster that still has it
 // replies with its value.
-static enum definition_step subject_miss(const struct comparison *c) {
+static enum definition_step missing_subject_handle(const struct comparison *c) {
     struct broker_definition *record = c->record;
     bool has_lost = record->here.base && !record->here.is_pending && c->view->publishes;
     record->here = (struct broker_definition_here){0};
@@ -49,7 +49,7 @@ static enum definition_step subject_miss(const struct comparison *c) {
 
 // A value that was set right after its subject's creation may have been published as found, which
 // does not reach copies that were made in between.
-static enum definition_step agree(const struct comparison *c) {
+static enum definition_step match_handle(const struct comparison *c) {
     struct broker_definition *record = c->record;
     record->here.is_shared |= c->has_arrived || record->here.is_own;
     record->here.is_own = false;
@@ -61,7 +61,7 @@ static enum definition_step agree(const struct comparison *c) {
 
 // Whether the local value may be replaced: it is one that the changes began with or went through.
 // A change may overtake the first comparison, which would have found the values equal.
-static bool follows(const struct comparison *c) {
+static bool may_replace_local(const struct comparison *c) {
     const struct broker_definition *record = c->record;
     for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX && c->view->is_recent; i++) {
         if (record->former[i] == c->local) return true;
@@ -72,7 +72,7 @@ static bool follows(const struct comparison *c) {
 
 // Undoes a late removal. The clusters that have removed the value get it back as one from before
 // they shared it.
-static enum definition_step removal_take_back(const struct comparison *c) {
+static enum definition_step removal_revert(const struct comparison *c) {
     const enum definition_step step = publish(c, BROKER_DEFINITION_FOUND);
     c->record->local_ms = 0;
     return step;
@@ -82,9 +82,9 @@ static enum definition_step removal_take_back(const struct comparison *c) {
 static enum definition_step value_announce(const struct comparison *c) {
     enum broker_definition_form form = c->record->form;
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED && c->view->is_late)
-        return removal_take_back(c);
+        return removal_revert(c);
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED)
-        return follows(c) ? apply(c) : keep_own(c);
+        return may_replace_local(c) ? apply_request(c) : keep_own(c);
     if (c->has_arrived && form == BROKER_DEFINITION_ENDED) return DEFINITION_REST;
     if (c->is_fresh ? c->view->is_copy : !c->has_arrived) return DEFINITION_REST;
     return publish(c, BROKER_DEFINITION_FOUND);
@@ -95,22 +95,22 @@ static enum definition_step value_announce(const struct comparison *c) {
 static enum definition_step values_reconcile(const struct comparison *c) {
     bool is_found = c->record->form == BROKER_DEFINITION_FOUND && c->view->made_ms;
     if (is_found || !c->has_arrived) return c->view->is_copy ? DEFINITION_REST : keep_own(c);
-    return follows(c) ? apply(c) : keep_own(c);
+    return may_replace_local(c) ? apply_request(c) : keep_own(c);
 }
 
-static enum definition_step difference_settle(const struct comparison *c) {
+static enum definition_step difference_resolve(const struct comparison *c) {
     const struct definition_view *view = c->view;
-    if (c->record->here.is_own) return view->value ? DEFINITION_REST : apply(c);
+    if (c->record->here.is_own) return view->value ? DEFINITION_REST : apply_request(c);
     if (c->is_changed && !view->publishes) return keep_own(c);
     if (c->is_changed)
         return publish(c, view->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
-    if (!view->value) return apply(c);
+    if (!view->value) return apply_request(c);
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 
 // The value that a translating kind makes of a record counts as equal to it, even if `apply` was
 // interrupted.
-static bool translation_rests(const struct comparison *c) {
+static bool translation_reconcile(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     if (here->next) here->base = c->local;
     if (c->view->is_applied)
@@ -119,21 +119,21 @@ static bool translation_rests(const struct comparison *c) {
     return !here->is_pending && here->base == c->local;
 }
 
-enum definition_step definition_settle(struct broker_definition *record,
-                                       const struct definition_view *view) {
+enum definition_step definition_reconcile(struct broker_definition *record,
+                                          const struct definition_view *view) {
     struct broker_definition_here *here = &record->here;
     struct comparison c = {.record = record,
                            .view = view,
                            .local = broker_definition_digest(view->value),
                            .is_fresh = !here->base || here->made_ms != view->made_ms,
                            .has_arrived = here->is_pending};
-    if (view->lacks_subject) return subject_miss(&c);
+    if (view->lacks_subject) return missing_subject_handle(&c);
     // Copying the metadata to other servers gives every subject a new creation time.
     if (record->value && c.local == here->base) {
         here->made_ms = view->made_ms;
         c.is_fresh = false;
     }
-    if (view->is_translated && !c.is_fresh && translation_rests(&c)) return DEFINITION_REST;
+    if (view->is_translated && !c.is_fresh && translation_reconcile(&c)) return DEFINITION_REST;
     if (c.is_fresh) *here = (struct broker_definition_here){.made_ms = view->made_ms};
     c.is_changed = c.is_fresh ? view->is_explicit && view->value
                               : c.local != here->base && c.local != here->next;
@@ -141,7 +141,7 @@ enum definition_step definition_settle(struct broker_definition *record,
     here->base = c.local;
     here->next = 0;
     here->is_pending = false;
-    return c.local == record->digest ? agree(&c) : difference_settle(&c);
+    return c.local == record->digest ? match_handle(&c) : difference_resolve(&c);
 }
 
 bool definition_is_in_conflict(const struct broker_definition *record) {

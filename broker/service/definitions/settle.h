@@ -29,8 +29,8 @@ enum definition_step {
 
 // Changes `record`, which has only its kind and key if none is stored. Unless its version stays 0,
 // the caller stores it.
-enum definition_step definition_settle(struct broker_definition *record,
-                                       const struct definition_view *view);
+enum definition_step definition_reconcile(struct broker_definition *record,
+                                          const struct definition_view *view);
 // Whether the local value is another one than the record's, and will stay so.
 bool definition_is_in_conflict(const struct broker_definition *record);
 

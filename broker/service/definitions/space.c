@@ -33,7 +33,7 @@ int64_t definitions_period_ms(const struct definitions_space *self, bool since_a
     return latest;
 }
 
-static void review_soon(struct definitions_space *self) {
+static void review_schedule(struct definitions_space *self) {
     rt_flush_later(self->all->service->loop, &self->review);
 }
 
@@ -49,7 +49,7 @@ static bool holds_lock(const struct definitions_space *self) {
 static void on_written(void *owner, rt_err err) {
     struct definitions_space *self = owner;
     self->is_writing = false;
-    if (!err) review_soon(self);
+    if (!err) review_schedule(self);
 }
 
 static void lock_write(struct definitions_space *self, json_t *lock) {
@@ -77,13 +77,13 @@ static void lock_try(struct definitions_space *self) {
 
 // NOTES of other brokers are records, which the keeper deletes.
 
-static void note_take(struct definitions_space *self, const struct definitions_entry *entry) {
+static void change_enqueue(struct definitions_space *self, const struct definitions_entry *entry) {
     const char *kind = json_string_value(json_object_get(entry->json, "kind"));
     const char *key = json_string_value(json_object_get(entry->json, "key"));
     if (strncmp(entry->name, DEFINITIONS_NOTE_PREFIX, strlen(DEFINITIONS_NOTE_PREFIX)) != 0) return;
     if (kind && key)
-        definitions_workers_note(self, kind, key,
-                                 json_is_true(json_object_get(entry->json, "explicit")));
+        definitions_workers_notify(self, kind, key,
+                                   json_is_true(json_object_get(entry->json, "explicit")));
 }
 
 // The notes stay until the workers have read their keys, so that the next keeper finds unfinished
@@ -102,10 +102,10 @@ static void notes_delete(struct definitions_space *self) {
     definitions_write_start(write, on_written, self);
 }
 
-void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
-                            bool is_explicit) {
+void definitions_space_notify(struct definitions_space *self, const char *kind, const char *key,
+                              bool is_explicit) {
     char name[BROKER_DEFINITION_NAME_SIZE];
-    if (self->is_keeper) return definitions_workers_note(self, kind, key, is_explicit);
+    if (self->is_keeper) return definitions_workers_notify(self, kind, key, is_explicit);
     json_t *note = json_pack("{ss ss sb}", "kind", kind, "key", key, "explicit", is_explicit);
     if (!note) return;  // the key is no UTF-8
     struct definitions_write *write = definitions_write_new(&self->table);
@@ -117,19 +117,19 @@ void definitions_space_note(struct definitions_space *self, const char *kind, co
 
 // THE KEEPER
 
-static void role_take(struct definitions_space *self, bool is_keeper) {
+static void writer_role_set(struct definitions_space *self, bool is_keeper) {
     bool is_new = is_keeper && !self->is_keeper;
     self->is_keeper = is_keeper;
-    definitions_workers_review(self);
-    definitions_peers_review(self);
+    definitions_workers_update(self);
+    definitions_peers_update(self);
     for (struct definitions_entry *at = self->table.entries; is_new && at; at = at->hh.next)
-        note_take(self, at);
+        change_enqueue(self, at);
 }
 
 static void on_review(struct rt_flush *flush) {
     struct definitions_space *self = rt_container_of(flush, struct definitions_space, review);
     if (!self->table.is_loaded || !self->regions.region.is_known) return;
-    role_take(self, holds_lock(self));
+    writer_role_set(self, holds_lock(self));
     if (!self->is_keeper && !self->is_writing) return lock_try(self);
     if (self->is_keeper) notes_delete(self);
 }
@@ -137,12 +137,12 @@ static void on_review(struct rt_flush *flush) {
 static void on_entry(struct definitions_table *table, const struct definitions_entry *entry,
                      bool is_new) {
     struct definitions_space *self = rt_container_of(table, struct definitions_space, table);
-    review_soon(self);
+    review_schedule(self);
     if (!entry || !self->is_keeper) return;
     const struct broker_definition *record = &entry->record;
-    if (!record->version) return note_take(self, entry);
+    if (!record->version) return change_enqueue(self, entry);
     if (is_new && record->here.is_pending)
-        definitions_workers_note(self, record->kind, record->key, false);
+        definitions_workers_notify(self, record->kind, record->key, false);
     if (is_new && strcmp(record->origin, definitions_cluster(self)) == 0)
         definitions_peers_send(self, entry->name);
 }
@@ -165,7 +165,7 @@ static void on_tick(struct rt_timer *timer) {
     struct definitions_space *self = rt_container_of(timer, struct definitions_space, tick);
     uint64_t now_ns = rt_loop_now(self->all->service->loop);
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
-    review_soon(self);
+    review_schedule(self);
     if (!self->is_keeper || now_ns - self->scanned_ns < SCAN_MS * RT_NS_PER_MS) return;
     self->scanned_ns = now_ns;
     definitions_workers_rescan(self);
@@ -203,11 +203,11 @@ void definitions_space_set(struct broker_definitions *all, const char *name, jso
     json_array_clear(self->clusters);
     json_array_extend(self->clusters, clusters);
     json_decref(clusters);
-    review_soon(self);
+    review_schedule(self);
 }
 
 void definitions_space_close(struct definitions_space *self) {
-    role_take(self, false);
+    writer_role_set(self, false);
     if (holds_lock(self)) lock_write(self, NULL);
     definitions_table_close(&self->table);
     broker_region_watch_end(&self->regions);

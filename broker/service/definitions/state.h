@@ -113,27 +113,27 @@ const struct definitions_table *definitions_worker_table(struct broker_definitio
 // it is new here, and so is no change of this cluster.
 void definitions_worker_yield(struct broker_definition_worker *worker);
 // Whether the keeper has a worker for the kind.
-bool definitions_kind_runs(const struct definitions_space *space,
-                           const struct broker_definition_kind *kind);
+bool definitions_kind_is_active(const struct definitions_space *space,
+                                const struct broker_definition_kind *kind);
 // Opens and closes workers, so that a keeper has one for each kind that is replicated.
-void definitions_workers_review(struct definitions_space *space);
+void definitions_workers_update(struct definitions_space *space);
 void definitions_workers_rescan(struct definitions_space *space);
-void definitions_workers_note(struct definitions_space *space, const char *kind, const char *key,
-                              bool is_explicit);
+void definitions_workers_notify(struct definitions_space *space, const char *kind, const char *key,
+                                bool is_explicit);
 // Whether every change that the workers have heard of has been tried.
 bool definitions_workers_are_idle(const struct definitions_space *space);
-void definitions_workers_tell(const struct definitions_space *space,
-                              struct broker_gap_report *report);
+void definitions_workers_report_gaps(const struct definitions_space *space,
+                                     struct broker_gap_report *report);
 
 // peers.c
 
 // Opens and closes peers, so that a keeper has one for each other cluster.
-void definitions_peers_review(struct definitions_space *space);
+void definitions_peers_update(struct definitions_space *space);
 void definitions_peers_send(struct definitions_space *space, const char *name);
 // Whether a comparison is under way with a peer whose last request has not failed.
 bool definitions_peers_are_comparing(const struct definitions_space *space);
-void definitions_peers_tell(const struct definitions_space *space,
-                            struct broker_gap_report *report);
+void definitions_peers_report_gaps(const struct definitions_space *space,
+                                   struct broker_gap_report *report);
 
 // space.c
 
@@ -146,8 +146,8 @@ void definitions_space_set(struct broker_definitions *all, const char *name, jso
 // `since_adoption`, returns when this cluster was adopted, if that is later.
 int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption);
 void definitions_space_close(struct definitions_space *self);
-void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
-                            bool is_explicit);
+void definitions_space_notify(struct definitions_space *self, const char *kind, const char *key,
+                              bool is_explicit);
 
 // survey.c
 
@@ -176,7 +176,7 @@ static inline bool definitions_are_inherited(const struct definitions_space *spa
 static inline bool definitions_kind_travels(const struct definitions_space *space,
                                             const struct broker_definition_kind *kind) {
     return !definitions_are_inherited(space) &&
-           broker_definition_kind_travels(
+           broker_definition_kind_is_replicated(
                definitions_json(&space->table, BROKER_DEFINITION_OPTIONS), kind->name,
                kind->is_optional);
 }

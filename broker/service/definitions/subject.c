@@ -68,8 +68,8 @@ void subject_manage(struct subject *self, struct broker_manage_request request, 
 
 // LISTING
 
-static void on_wholes(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
-                      size_t count) {
+static void on_topics_listed(struct broker_wholes_query *query, rt_err err,
+                             const struct rt_bytes *locals, size_t count) {
     struct subject *self = rt_container_of(query, struct subject, wholes);
     if (err) return subject_end(self, err, NULL);
     self->names = json_array();
@@ -81,8 +81,8 @@ static void on_wholes(struct broker_wholes_query *query, rt_err err, const struc
 
 void subject_list(struct subject *self, subject_fn *next) {
     self->next = next;
-    self->wholes.done = on_wholes;
-    broker_survey_wholes(self->worker->service, self->worker->space, &self->wholes);
+    self->wholes.done = on_topics_listed;
+    broker_survey_topic_names(self->worker->service, self->worker->space, &self->wholes);
 }
 
 // READING: the record, then the list of clusters in the topic's local or else global policies

@@ -19,7 +19,7 @@ static bool is_setting(struct rt_bytes key) {
     return false;
 }
 
-static const char *encoded(struct subject *self, struct rt_bytes text) {
+static const char *name_encode(struct subject *self, struct rt_bytes text) {
     struct rt_buf buf = {0};
     broker_name_encode(text, &buf);
     const char *kept = rt_arena_text(&self->arena, rt_buf_bytes(&buf));
@@ -29,7 +29,8 @@ static const char *encoded(struct subject *self, struct rt_bytes text) {
 
 static const char *log_path(struct subject *self, bool is_partitioned) {
     return rt_arena_print(&self->arena, "/managed-ledgers/%s/persistent/%s%s", self->worker->space,
-                          encoded(self, self->name.local), is_partitioned ? "-partition-0" : "");
+                          name_encode(self, self->name.local),
+                          is_partitioned ? "-partition-0" : "");
 }
 
 // LISTING the cursors with settings, of each topic or its first partition. `scratch` has the names
@@ -72,7 +73,7 @@ static void next_cursor_read(struct subject *self) {
     if (!last_cursor(self)) return next_topic_list(self);
     self->steps.path =
         rt_arena_print(&self->arena, "%s/%s", log_path(self, self->record.partitions),
-                       encoded(self, rt_bytes_of(last_cursor(self))));
+                       name_encode(self, rt_bytes_of(last_cursor(self))));
     broker_steps_read(&self->steps, on_listed_cursor);
 }
 
@@ -112,8 +113,8 @@ static struct rt_bytes subscription_of(const struct subject *self) {
     return rt_bytes_of(strchr(self->worker->key, '/') + 1);
 }
 
-static void ask(struct subject *self, const char *method, const char *rest, const json_t *body,
-                void (*done)(struct broker_peer_request *request)) {
+static void admin_call(struct subject *self, const char *method, const char *rest,
+                       const json_t *body, void (*done)(struct broker_peer_request *request)) {
     const struct broker_management *management = self->worker->service->management;
     struct rt_buf text = {0};
     if (self->is_canceled) return subject_end(self, RT_ECANCELED, NULL);
@@ -123,10 +124,10 @@ static void ask(struct subject *self, const char *method, const char *rest, cons
         .done = done,
         .method = method,
         .url = broker_peer_url(&management->peers, &management->own_urls),
-        .path =
-            rt_arena_print(&self->arena, "/admin/v2/persistent/%s/%s/subscription/%s/%s",
-                           self->worker->space, encoded(self, self->name.local),
-                           encoded(self, rt_bytes_of(encoded(self, subscription_of(self)))), rest),
+        .path = rt_arena_print(
+            &self->arena, "/admin/v2/persistent/%s/%s/subscription/%s/%s", self->worker->space,
+            name_encode(self, self->name.local),
+            name_encode(self, rt_bytes_of(name_encode(self, subscription_of(self)))), rest),
         .request_body = rt_arena_copy(&self->arena, rt_buf_bytes(&text))};
     rt_buf_fini(&text);
     self->is_asking = true;
@@ -135,7 +136,7 @@ static void ask(struct subject *self, const char *method, const char *rest, cons
 }
 
 // Parses the reply into `scratch`. On failure it ends the operation and returns NULL.
-static struct subject *answer_take(struct broker_peer_request *request) {
+static struct subject *reply_parse(struct broker_peer_request *request) {
     struct subject *self = rt_container_of(request, struct subject, http);
     const char *why = "the answer of the own admin API cannot be read";
     self->is_asking = false;
@@ -164,7 +165,7 @@ static json_t *settings_of(json_t *properties) {
 }
 
 static void on_set(struct broker_peer_request *request) {
-    struct subject *self = answer_take(request);
+    struct subject *self = reply_parse(request);
     if (self) subject_end(self, RT_OK, NULL);
 }
 
@@ -176,11 +177,11 @@ static void settings_set(struct subject *self) {
     for (size_t i = 0; i < BROKER_QUEUE_KEY_COUNT; i++)
         json_object_del(self->scratch, broker_queue_settings[i].property);
     json_object_update(self->scratch, wanted);
-    ask(self, "PUT", "properties", self->scratch, on_set);
+    admin_call(self, "PUT", "properties", self->scratch, on_set);
 }
 
 static void on_properties(struct broker_peer_request *request) {
-    struct subject *self = answer_take(request);
+    struct subject *self = reply_parse(request);
     if (!self) return;
     if (!json_is_object(self->scratch)) return subject_end(self, RT_EPROTO, NULL);
     if (self->applies) return settings_set(self);
@@ -190,7 +191,7 @@ static void on_properties(struct broker_peer_request *request) {
 
 // Settings that were set before each partition had the subscription would be missing on some.
 static void on_status(struct broker_peer_request *request) {
-    struct subject *self = answer_take(request);
+    struct subject *self = reply_parse(request);
     size_t count = 0;
     const char *partition;
     json_t *is_replicated;
@@ -198,7 +199,7 @@ static void on_status(struct broker_peer_request *request) {
     json_object_foreach(self->scratch, partition, is_replicated) count +=
         json_is_true(is_replicated);
     if (!count || count < self->record.partitions) return subject_end(self, RT_ENOTFOUND, NULL);
-    ask(self, "GET", "properties", NULL, on_properties);
+    admin_call(self, "GET", "properties", NULL, on_properties);
 }
 
 static void on_cursor(struct broker_steps *steps, rt_err err) {
@@ -207,16 +208,16 @@ static void on_cursor(struct broker_steps *steps, rt_err err) {
     self->worker->made_ms = steps->record.made_ms;
     // Settings are reported even before the other cluster has the subscription. They are applied
     // only to a confirmed one, so that none come from a separate subscription of that name.
-    ask(self, "GET",
-        self->applies ? "replicatedSubscriptionStatus?confirmed=true"
-                      : "replicatedSubscriptionStatus",
-        NULL, on_status);
+    admin_call(self, "GET",
+               self->applies ? "replicatedSubscriptionStatus?confirmed=true"
+                             : "replicatedSubscriptionStatus",
+               NULL, on_status);
 }
 
 static void cursor_read(struct subject *self) {
     if (!self->exists || self->is_apart) return subject_end(self, RT_ENOTFOUND, NULL);
     if (broker_steps_path(&self->steps, "%s/%s", log_path(self, self->record.partitions),
-                          encoded(self, subscription_of(self))))
+                          name_encode(self, subscription_of(self))))
         broker_steps_read(&self->steps, on_cursor);
 }
 

@@ -37,8 +37,8 @@ static const char *own_cluster(const struct broker_definitions *all) {
 }
 
 // `root` ends where `name` begins.
-static struct item *item_ensure(struct broker_definitions *all, struct item **items,
-                                const char *root, struct rt_bytes name, followed_fn *changed) {
+static struct item *item_get_or_add(struct broker_definitions *all, struct item **items,
+                                    const char *root, struct rt_bytes name, followed_fn *changed) {
     struct item *item = NULL;
     struct rt_buf path = {0};
     HASH_FIND(hh, *items, name.data, name.size, item);
@@ -67,13 +67,13 @@ static void item_free(struct item **items, struct item *item) {
 
 // NAMESPACES
 
-static void on_space(void *owner, const struct meta_record_op *op) {
+static void on_namespace(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     if (!op) return item_free(&self->tenant->spaces, self);
     if (!self->tenant->allowed) return;
     self->is_read = true;
     json_t *record = record_parse(op);
-    json_t *clusters = broker_definition_partners(record, own_cluster(self->all));
+    json_t *clusters = broker_definition_peer_clusters(record, own_cluster(self->all));
     for (size_t i = json_array_size(clusters); i--;) {
         const char *name = json_string_value(json_array_get(clusters, i));
         if (!rt_json_has_text(self->tenant->allowed, name)) json_array_remove(clusters, i);
@@ -89,22 +89,23 @@ static void on_space(void *owner, const struct meta_record_op *op) {
     json_decref(record);
 }
 
-static struct item *space_ensure(struct item *tenant, struct rt_bytes name) {
-    struct item *item = item_ensure(tenant->all, &tenant->spaces, POLICIES "/", name, on_space);
+static struct item *namespace_get_or_add(struct item *tenant, struct rt_bytes name) {
+    struct item *item =
+        item_get_or_add(tenant->all, &tenant->spaces, POLICIES "/", name, on_namespace);
     item->tenant = tenant;
     return item;
 }
 
 // TENANTS
 
-static void on_spaces(void *owner, const struct meta_record_op *op) {
+static void on_namespaces(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     struct rt_buf name = {0};
     for (size_t i = 0; op && i < op->name_count; i++) {
         name.size = 0;
         rt_buf_print(&name, "%s/", self->name);
         rt_buf_append(&name, op->names[i]);
-        (void)space_ensure(self, rt_buf_bytes(&name));
+        (void)namespace_get_or_add(self, rt_buf_bytes(&name));
     }
     rt_buf_fini(&name);
 }
@@ -123,16 +124,17 @@ static void on_tenant(void *owner, const struct meta_record_op *op) {
         followed_refresh(at->record);
     if (self->list || json_array_size(allowed) < 2) return;
     rt_buf_print(&path, POLICIES "/%s%c", self->name, 0);
-    self->list = followed_start(self->all->service, (const char *)path.data, true, on_spaces, self);
+    self->list =
+        followed_start(self->all->service, (const char *)path.data, true, on_namespaces, self);
     rt_buf_fini(&path);
 }
 
-static struct item *tenant_ensure(struct broker_definitions *all, struct rt_bytes name) {
-    return item_ensure(all, &all->survey->tenants, POLICIES "/", name, on_tenant);
+static struct item *tenant_get_or_add(struct broker_definitions *all, struct rt_bytes name) {
+    return item_get_or_add(all, &all->survey->tenants, POLICIES "/", name, on_tenant);
 }
 
 static void on_tenants(void *owner, const struct meta_record_op *op) {
-    for (size_t i = 0; op && i < op->name_count; i++) (void)tenant_ensure(owner, op->names[i]);
+    for (size_t i = 0; op && i < op->name_count; i++) (void)tenant_get_or_add(owner, op->names[i]);
 }
 
 // CLUSTERS. Peers notice a changed record within a second.
@@ -155,7 +157,7 @@ static void on_clusters(void *owner, const struct meta_record_op *op) {
         if (rt_bytes_equal(op->names[i], RT_BYTES_LITERAL("global")) ||
             rt_bytes_equal(op->names[i], rt_bytes_of(own_cluster(all))))
             continue;
-        (void)item_ensure(all, &self->clusters, CLUSTERS "/", op->names[i], on_cluster);
+        (void)item_get_or_add(all, &self->clusters, CLUSTERS "/", op->names[i], on_cluster);
     }
     if (self->clusters && !self->tenant_list)
         self->tenant_list = followed_start(all->service, POLICIES, true, on_tenants, all);
@@ -169,8 +171,8 @@ void definitions_survey_start(struct broker_definitions *all) {
 }
 
 void definitions_survey_admit(struct broker_definitions *all, const char *space) {
-    struct item *tenant = tenant_ensure(all, RT_BYTES(space, strcspn(space, "/")));
-    struct item *item = space_ensure(tenant, rt_bytes_of(space));
+    struct item *tenant = tenant_get_or_add(all, RT_BYTES(space, strcspn(space, "/")));
+    struct item *item = namespace_get_or_add(tenant, rt_bytes_of(space));
     item->is_admitted = true;
     followed_refresh(item->record);
 }

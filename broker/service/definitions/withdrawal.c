@@ -10,7 +10,7 @@
 static bool has_worker(const struct definitions_space *space, const char *kind) {
     for (size_t i = 0; i < space->all->kind_count; i++) {
         const struct broker_definition_kind *row = space->all->kinds[i].kind;
-        if (strcmp(row->name, kind) == 0) return definitions_kind_runs(space, row);
+        if (strcmp(row->name, kind) == 0) return definitions_kind_is_active(space, row);
     }
     return false;
 }

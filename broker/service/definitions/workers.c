@@ -45,18 +45,18 @@ static struct worker *worker_of(struct broker_definition_worker *face) {
     return rt_container_of(face, struct worker, face);
 }
 
-static void step_soon(struct worker *self) {
+static void work_schedule(struct worker *self) {
     if (self->is_deferred || self->phase != IDLE) return;
     self->is_deferred = true;
     rt_defer(self->face.service->loop, &self->task);
 }
 
-static void key_note(struct worker *self, const char *key, bool is_explicit) {
+static void key_enqueue(struct worker *self, const char *key, bool is_explicit) {
     if (!json_object_size(self->noted) && !(self->key && self->is_noted))
         self->noted_ms = definitions_now_ms(self->face.service);
     is_explicit |= json_is_true(json_object_get(self->noted, key));
     json_object_set_new(self->noted, key, json_boolean(is_explicit));
-    step_soon(self);
+    work_schedule(self);
 }
 
 // ENDING THE WORK ON A KEY
@@ -69,7 +69,7 @@ static void retry_later(struct worker *self) {
 }
 
 // Keeps the key for a retry. If `why` is NULL, the failure is expected, and not reported.
-static void failure_keep(struct worker *self, const char *why) {
+static void failure_record(struct worker *self, const char *why) {
     const json_t *former = json_object_get(self->failed, self->key);
     const char *former_why = json_string_value(json_array_get(former, 0));
     if (why && !former_why && rt_log_allows(&self->face.service->log_limit, "broker"))
@@ -81,7 +81,7 @@ static void failure_keep(struct worker *self, const char *why) {
 }
 
 static void key_end(struct worker *self, bool has_failed, const char *why) {
-    if (self->space && has_failed) failure_keep(self, why);
+    if (self->space && has_failed) failure_record(self, why);
     if (!has_failed) json_object_del(self->failed, self->key);
     if (!json_object_size(self->failed) && !self->has_list_failed) self->failures = 0;
     broker_definition_fini(&self->record);
@@ -89,21 +89,21 @@ static void key_end(struct worker *self, bool has_failed, const char *why) {
     self->key = NULL;
     self->applied = 0;
     self->phase = IDLE;
-    step_soon(self);
+    work_schedule(self);
 }
 
-static void on_retry(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     struct worker *self = rt_container_of(timer, struct worker, retry);
     const char *key;
     json_t *failure;
     json_object_foreach(self->failed, key, failure) {
         if (json_is_true(json_array_get(failure, 1)))
-            key_note(self, key, true);
+            key_enqueue(self, key, true);
         else
             json_object_set_new(self->listed, key, json_null());
     }
     self->wants_list |= self->has_list_failed;
-    step_soon(self);
+    work_schedule(self);
 }
 
 // STORING AND APPLYING
@@ -124,7 +124,7 @@ static void on_stored(void *owner, rt_err err) {
     key_end(self, self->step == DEFINITION_WAIT, NULL);
 }
 
-static bool is_same(const struct broker_definition *a, const struct broker_definition *b) {
+static bool records_equal(const struct broker_definition *a, const struct broker_definition *b) {
     const struct broker_definition_here *x = &a->here, *y = &b->here;
     return a->version == b->version && x->base == y->base && x->next == y->next &&
            x->made_ms == y->made_ms && x->period_ms == y->period_ms &&
@@ -142,7 +142,7 @@ static bool is_in_conflict(const struct worker *self, const struct broker_defini
 
 static void record_store(struct worker *self, const struct broker_definition *former) {
     struct definitions_table *table = &self->space->table;
-    if (!self->record.version || (former && is_same(former, &self->record)))
+    if (!self->record.version || (former && records_equal(former, &self->record)))
         return on_stored(self, RT_OK);
     if (!former && table->count >= DEFINITIONS_MAX)
         return key_end(self, true, "the namespace has too many definitions");
@@ -176,7 +176,7 @@ static const struct broker_definition *record_load(struct worker *self) {
 
 // An event has no local value: it is done when it has been applied. Publishing an empty event
 // undoes it.
-static void event_settle(struct worker *self) {
+static void event_record_update(struct worker *self) {
     const struct broker_definition *stored = record_load(self);
     struct broker_definition *record = &self->record;
     const bool is_applied = record->digest == self->applied;
@@ -206,7 +206,7 @@ static void read_start(struct worker *self) {
     self->face.made_ms = 0;
     self->face.is_copy = self->yields = false;
     if (self->kind->read) return self->kind->read(&self->face);
-    event_settle(self);
+    event_record_update(self);
 }
 
 static bool is_late(const struct worker *self, const struct broker_definition *record) {
@@ -241,7 +241,7 @@ static bool is_creation(const struct worker *self, const json_t *value) {
 
 // At the first read in a period, a change counts as made in that period only if the kind has
 // reported it since the period began.
-static void value_settle(struct worker *self, json_t *value, bool lacks_subject) {
+static void value_reconcile(struct worker *self, json_t *value, bool lacks_subject) {
     const struct broker_definition *stored = record_load(self);
     const struct broker_definition_here former = self->record.here;
     const int64_t period_ms =
@@ -272,7 +272,7 @@ static void value_settle(struct worker *self, json_t *value, bool lacks_subject)
     // overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
     if (self->yields) self->record.here.base = broker_definition_digest(value);
-    self->step = definition_settle(&self->record, &view);
+    self->step = definition_reconcile(&self->record, &view);
     // Like a found value, a new one must not replace a value that another cluster has never shared.
     if (is_created && !stored) self->record.first = self->record.digest;
     // A change may have waited for the worker, and must not seem younger than it is.
@@ -295,7 +295,7 @@ static void read_end(struct worker *self, rt_err err, const char *why) {
     if (!self->space || (err && err != RT_ENOTFOUND))
         key_end(self, true, why);
     else
-        value_settle(self, err ? NULL : value, err != RT_OK);
+        value_reconcile(self, err ? NULL : value, err != RT_OK);
     json_decref(value);
 }
 
@@ -309,7 +309,7 @@ static void apply_end(struct worker *self, rt_err err, const char *why) {
         retry_later(self);
     }
     self->phase = IDLE;
-    step_soon(self);
+    work_schedule(self);
 }
 
 // LISTING
@@ -318,7 +318,7 @@ static void list_end(struct worker *self, rt_err err) {
     self->phase = IDLE;
     self->has_list_failed = err != RT_OK;
     if (err && self->space) retry_later(self);
-    step_soon(self);
+    work_schedule(self);
 }
 
 // The keys of the table are read too, since a listing does not show what has been deleted.
@@ -350,12 +350,12 @@ void broker_definition_found(struct broker_definition_worker *worker, const char
 }
 
 void broker_definition_changed(struct broker_definition_worker *worker, const char *key) {
-    key_note(worker_of(worker), key, false);
+    key_enqueue(worker_of(worker), key, false);
 }
 
 void broker_definition_rescan(struct broker_definition_worker *worker) {
     worker_of(worker)->wants_list = true;
-    step_soon(worker_of(worker));
+    work_schedule(worker_of(worker));
 }
 
 const struct definitions_table *definitions_worker_table(struct broker_definition_worker *worker) {
@@ -393,7 +393,7 @@ static void worker_free(struct worker *self) {
     broker_service_unref(service);
 }
 
-static bool key_take(struct worker *self) {
+static bool next_key_pop(struct worker *self) {
     void *next = json_object_iter(json_object_size(self->noted) ? self->noted : self->listed);
     if (!next) return false;
     self->key = rt_strdup(json_object_iter_key(next));
@@ -404,13 +404,13 @@ static bool key_take(struct worker *self) {
     return true;
 }
 
-static void on_step(struct rt_task *task) {
+static void worker_continue(struct rt_task *task) {
     struct worker *self = rt_container_of(task, struct worker, task);
     self->is_deferred = false;
     if (!self->space) return worker_free(self);
     if (self->key) return read_start(self);
     if (self->wants_list) return list_start(self);
-    if (!key_take(self)) {
+    if (!next_key_pop(self)) {
         self->has_rested = true;
         self->knows_all |= !self->has_list_failed && !json_object_size(self->failed);
         listing_store(self);
@@ -435,8 +435,8 @@ static void worker_open(struct definitions_space *space, const struct registered
     self->noted = json_object();
     self->listed = json_object();
     self->failed = json_object();
-    rt_task_init(&self->task, on_step, "definitions.lane");
-    rt_timer_init(&self->retry, self->face.service->loop, on_retry, "definitions.retry");
+    rt_task_init(&self->task, worker_continue, "definitions.lane");
+    rt_timer_init(&self->retry, self->face.service->loop, retry_fire, "definitions.retry");
     rt_list_push_back(&space->workers, &self->link);
     broker_service_ref(self->face.service);
     if (self->kind->open) self->kind->open(&self->face);
@@ -448,7 +448,7 @@ static void worker_close(struct worker *self) {
     rt_list_remove(&self->link);
     rt_timer_cancel(&self->retry);
     if (self->kind->close) self->kind->close(&self->face);
-    step_soon(self);
+    work_schedule(self);
 }
 
 // THE WORKERS OF A SPACE
@@ -461,18 +461,18 @@ static struct worker *worker_find(const struct definitions_space *space, const c
     return NULL;
 }
 
-bool definitions_kind_runs(const struct definitions_space *space,
-                           const struct broker_definition_kind *kind) {
+bool definitions_kind_is_active(const struct definitions_space *space,
+                                const struct broker_definition_kind *kind) {
     return definitions_kind_travels(space, kind) &&
            (kind->is_one_way || json_array_size(space->clusters)) &&
            (!kind->is_in_shared_store || !space->all->service->config->locations.shared);
 }
 
-void definitions_workers_review(struct definitions_space *space) {
+void definitions_workers_update(struct definitions_space *space) {
     for (size_t i = 0; i < space->all->kind_count; i++) {
         const struct registered_kind *row = &space->all->kinds[i];
         struct worker *worker = worker_find(space, row->kind->name);
-        const bool is_wanted = space->is_keeper && definitions_kind_runs(space, row->kind);
+        const bool is_wanted = space->is_keeper && definitions_kind_is_active(space, row->kind);
         if (worker && !is_wanted) worker_close(worker);
         if (!worker && is_wanted) worker_open(space, row);
     }
@@ -483,18 +483,18 @@ void definitions_workers_rescan(struct definitions_space *space) {
         broker_definition_rescan(&rt_container_of(node, struct worker, link)->face);
 }
 
-void definitions_workers_note(struct definitions_space *space, const char *kind, const char *key,
-                              bool is_explicit) {
+void definitions_workers_notify(struct definitions_space *space, const char *kind, const char *key,
+                                bool is_explicit) {
     struct worker *worker = worker_find(space, kind);
     size_t size = strlen(key);
     if (!worker || !size) return;
-    key_note(worker, key, is_explicit);
+    key_enqueue(worker, key, is_explicit);
     if (key[size - 1] != '/') return;
     for (const struct definitions_entry *at = space->table.entries; at; at = at->hh.next) {
         const struct broker_definition *record = &at->record;
         if (record->version && strncmp(record->key, key, size) == 0 &&
             strcmp(record->kind, kind) == 0)
-            key_note(worker, record->key, false);
+            key_enqueue(worker, record->key, false);
     }
 }
 
@@ -515,8 +515,8 @@ static bool has_kind(const struct definitions_space *space, const char *kind) {
     return false;
 }
 
-void definitions_workers_tell(const struct definitions_space *space,
-                              struct broker_gap_report *report) {
+void definitions_workers_report_gaps(const struct definitions_space *space,
+                                     struct broker_gap_report *report) {
     char subject[2 * DEFINITIONS_WHY_SIZE];
     rt_list_each (node, &space->workers) {
         const struct worker *worker = rt_container_of(node, struct worker, link);

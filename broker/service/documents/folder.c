@@ -77,7 +77,7 @@ struct request {
 
 // REQUESTS
 
-static void step_soon(struct broker_folder *self) {
+static void work_schedule(struct broker_folder *self) {
     rt_flush_later(self->service->loop, &self->step);
 }
 
@@ -118,14 +118,14 @@ static void on_reply(struct meta_client_op *op, rt_err err, const struct proto_z
     if (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE) err = RT_ENOTFOUND;
     rt_list_remove(&request->link);
     request->reply = reply;
-    if (request->folder) step_soon(request->folder);
+    if (request->folder) work_schedule(request->folder);
     if (request->folder && request->folder->events && request->answered)
         request->answered(request, err);
     rt_free(request);
 }
 
 // Reads everything again after a pause. Nothing is concluded from an error.
-static void load_again(struct broker_folder *self, rt_err err) {
+static void reload_schedule(struct broker_folder *self, rt_err err) {
     if (!self->events || self->is_pausing) return;
     if (err != RT_ERESET && rt_log_allows(&self->service->log_limit, "broker"))
         rt_log_warn("broker", "could not read a listener's records path=%.*s err=%s",
@@ -137,7 +137,7 @@ static void load_again(struct broker_folder *self, rt_err err) {
 // ENTRIES
 
 // Returns NULL if the key is not followed.
-static struct entry *entry_ensure(struct broker_folder *self, struct rt_bytes key) {
+static struct entry *entry_get_or_add(struct broker_folder *self, struct rt_bytes key) {
     struct entry *entry = NULL;
     if (!rt_bytes_starts_with(key, self->prefix) || memchr(key.data, '/', key.size)) return NULL;
     unsigned hash = (unsigned)rt_siphash(self->secret, 0, key);
@@ -186,7 +186,7 @@ static void on_read(const struct request *request, rt_err err) {
     request->folder->reads_ended++;
     request->entry->reads--;
     if (err == RT_ENOTFOUND) return entry_update(request, request->entry, RT_BYTES(NULL, 0), NULL);
-    if (err) return load_again(request->folder, err);
+    if (err) return reload_schedule(request->folder, err);
     entry_update(request, request->entry, request->reply->body.data, &request->reply->body.stat);
 }
 
@@ -203,8 +203,9 @@ static void stale_entries_read(struct broker_folder *self) {
 static void on_event(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct broker_folder *self = rt_container_of(watch, struct broker_folder, watch);
     if (event->path.size > self->path_size)
-        entry_mark_stale(self, entry_ensure(self, rt_bytes_skip(event->path, self->path_size + 1)));
-    step_soon(self);
+        entry_mark_stale(self,
+                         entry_get_or_add(self, rt_bytes_skip(event->path, self->path_size + 1)));
+    work_schedule(self);
 }
 
 // LOADING AND SYNCING
@@ -214,8 +215,8 @@ static void on_event(struct meta_client_watch *watch, const struct proto_zk_even
 static void listed_keys_mark(struct broker_folder *self) {
     struct meta_record_op *list = &self->listing;
     for (unsigned i = 0; i < MARKS_PER_TURN && list->name_count; i++, list->name_count--)
-        entry_mark_stale(self, entry_ensure(self, *list->names++));
-    step_soon(self);
+        entry_mark_stale(self, entry_get_or_add(self, *list->names++));
+    work_schedule(self);
     if (list->name_count) return;
     for (struct entry *entry = self->entries; entry; entry = entry->hh.next)
         entry_mark_stale(self, entry);
@@ -226,15 +227,15 @@ static void listed_keys_mark(struct broker_folder *self) {
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_folder *self = rt_container_of(op, struct broker_folder, listing);
     if (err) op->name_count = 0;
-    if (err && err != RT_ENOTFOUND) load_again(self, err);
+    if (err && err != RT_ENOTFOUND) reload_schedule(self, err);
     self->phase = MARKING;
-    step_soon(self);
+    work_schedule(self);
 }
 
 static void on_watching(const struct request *request, rt_err err) {
     struct broker_folder *self = request->folder;
     self->phase = IDLE;
-    if (err) return load_again(self, err);
+    if (err) return reload_schedule(self, err);
     self->phase = LISTING;
     meta_record_list(broker_service_records(self->service), &self->listing, folder_path(self),
                      &self->names, NULL, on_listed);
@@ -249,12 +250,12 @@ static void load_begin(struct broker_folder *self, struct connection connection)
 }
 
 static void on_synced(const struct request *request, rt_err err) {
-    if (err) load_again(request->folder, err);
+    if (err) reload_schedule(request->folder, err);
 }
 
 static void on_probed(const struct request *request, rt_err err) {
     struct broker_folder *self = request->folder;
-    if (err && err != RT_ENOTFOUND) load_again(self, err);
+    if (err && err != RT_ENOTFOUND) reload_schedule(self, err);
     self->exists = !err;
     self->reads_awaited = self->reads_queued;
     self->phase = CATCHING_UP;
@@ -271,7 +272,7 @@ static void sync_begin(struct broker_folder *self) {
 }
 
 uint64_t broker_folder_sync(struct broker_folder *self) {
-    step_soon(self);
+    work_schedule(self);
     return ++self->ticket_wanted;
 }
 
@@ -311,7 +312,7 @@ static void edit_report(const struct request *request, const struct broker_folde
     if (edit->verb == BROKER_FOLDER_CHECK) return;
     if (edit->verb == BROKER_FOLDER_REPLACE) stat = result->body.stat;
     if (edit->verb == BROKER_FOLDER_CREATE_EPHEMERAL) stat.ephemeral_owner = request->session;
-    struct entry *entry = entry_ensure(request->folder, edit->key);
+    struct entry *entry = entry_get_or_add(request->folder, edit->key);
     if (entry)
         entry_update(request, entry, edit->data, edit->verb == BROKER_FOLDER_DELETE ? NULL : &stat);
 }
@@ -383,7 +384,7 @@ static void folder_end(struct broker_folder *self) {
     broker_service_unref(service);
 }
 
-static void on_step(struct rt_flush *flush) {
+static void folder_continue(struct rt_flush *flush) {
     struct broker_folder *self = rt_container_of(flush, struct broker_folder, step);
     struct connection now;
     if (!self->events) return folder_end(self);
@@ -408,11 +409,11 @@ static void on_step(struct rt_flush *flush) {
 }
 
 // Polls for a new connection, since the metadata client does not announce one.
-static void on_check(struct rt_timer *timer) {
+static void check_fire(struct rt_timer *timer) {
     struct broker_folder *self = rt_container_of(timer, struct broker_folder, check);
     self->is_pausing = false;
     rt_timer_at_tick(timer, CHECK_MS * RT_NS_PER_MS);
-    step_soon(self);
+    work_schedule(self);
 }
 
 struct broker_folder *broker_folder_open(struct broker_service *service, struct rt_bytes space,
@@ -431,14 +432,14 @@ struct broker_folder *broker_folder_open(struct broker_service *service, struct 
     self->path_size = self->path.size - 1;
     rt_list_init(&self->stale);
     rt_list_init(&self->requests);
-    rt_flush_init(&self->step, on_step, "broker.folder");
-    rt_timer_init(&self->check, service->loop, on_check, "broker.folder_check");
+    rt_flush_init(&self->step, folder_continue, "broker.folder");
+    rt_timer_init(&self->check, service->loop, check_fire, "broker.folder_check");
     broker_service_ref(service);
-    on_check(&self->check);
+    check_fire(&self->check);
     return self;
 }
 
 void broker_folder_close(struct broker_folder *self) {
     self->events = NULL;
-    step_soon(self);
+    work_schedule(self);
 }

@@ -84,10 +84,10 @@ static struct broker_access_request request_of(const struct broker_document_snap
 
 // The access cache is used only if the client has a single role, and for the snapshot's own
 // namespace.
-static enum broker_verdict role_ask(const struct broker_document_snapshot *snapshot,
-                                    struct rt_bytes role, bool is_only_role,
-                                    struct broker_access_cache *access_cache,
-                                    const struct broker_access *access) {
+static enum broker_verdict role_verdict(const struct broker_document_snapshot *snapshot,
+                                        struct rt_bytes role, bool is_only_role,
+                                        struct broker_access_cache *access_cache,
+                                        const struct broker_access *access) {
     const struct rt_bytes space = broker_access_space(access);
     const uint64_t generation = broker_rules_generation(snapshot->service);
     const bool is_kept = is_only_role && rt_bytes_equal(space, snapshot->space);
@@ -114,20 +114,19 @@ static enum broker_verdict role_ask(const struct broker_document_snapshot *snaps
     return ruling.verdict;
 }
 
-enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
-                                                 struct broker_role_names names,
-                                                 struct broker_access_cache *access_cache,
-                                                 const struct broker_access *access) {
+enum broker_verdict broker_document_snapshot_verdict(
+    const struct broker_document_snapshot *snapshot, struct broker_role_names names,
+    struct broker_access_cache *access_cache, const struct broker_access *access) {
     static const int weights[] = {[BROKER_RULES_OMIT] = 0,
                                   [BROKER_RULES_SILENT] = 1,
                                   [BROKER_RULES_ALLOW] = 2,
                                   [BROKER_RULES_UNKNOWN] = 3,
                                   [BROKER_RULES_DENY] = 4};
     if (!snapshot->service || !access_cache) return BROKER_RULES_SILENT;
-    if (!names.list.size) return role_ask(snapshot, names.role, true, access_cache, access);
+    if (!names.list.size) return role_verdict(snapshot, names.role, true, access_cache, access);
     enum broker_verdict verdict = BROKER_RULES_OMIT;
     for (struct rt_bytes role; broker_role_names_next(&names, &role);) {
-        const enum broker_verdict next = role_ask(snapshot, role, false, access_cache, access);
+        const enum broker_verdict next = role_verdict(snapshot, role, false, access_cache, access);
         if (weights[next] > weights[verdict]) verdict = next;
     }
     return verdict;
@@ -210,7 +209,7 @@ rt_err broker_document_snapshot_check(const struct broker_document_snapshot *sna
                                       struct broker_access_cache *access_cache,
                                       const struct broker_access *access) {
     const enum broker_verdict verdict =
-        broker_document_snapshot_ask(snapshot, names, access_cache, access);
+        broker_document_snapshot_verdict(snapshot, names, access_cache, access);
     if (verdict == BROKER_RULES_UNKNOWN) return RT_EAGAIN;
     if (verdict == BROKER_RULES_DENY) return RT_EACCESS;
     if (verdict == BROKER_RULES_ALLOW || access->asks_only_denials) return RT_OK;

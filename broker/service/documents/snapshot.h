@@ -89,10 +89,9 @@ rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *
                                          const struct broker_access_cache *access_cache,
                                          rt_err err);
 // Returns the verdict of the rules alone.
-enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
-                                                 struct broker_role_names names,
-                                                 struct broker_access_cache *access_cache,
-                                                 const struct broker_access *access);
+enum broker_verdict broker_document_snapshot_verdict(
+    const struct broker_document_snapshot *snapshot, struct broker_role_names names,
+    struct broker_access_cache *access_cache, const struct broker_access *access);
 // Checks the rules and grants for a client that is no superuser. No grant holds for a system topic,
 // or in a namespace that the snapshot lacks.
 rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,

@@ -35,7 +35,7 @@ struct document_follower {
     char space[];
 };
 
-static void step_soon(struct document_follower *self) {
+static void work_schedule(struct document_follower *self) {
     rt_timer_after(&self->step, 0);
 }
 
@@ -46,7 +46,7 @@ static bool is_unwanted(const struct document_follower *self) {
 
 // READING
 
-static void value_make(struct document_follower *self) {
+static void value_build(struct document_follower *self) {
     struct rt_why why = {{0}};
     void *value = NULL;
     rt_err err = self->kind->make(self->snapshot, self->service, &value, &why);
@@ -68,7 +68,7 @@ static void draft_adopt(struct document_follower *self) {
     if (json_equal(self->snapshot, self->draft)) return;
     json_decref(self->snapshot);
     self->snapshot = json_incref(self->draft);
-    value_make(self);
+    value_build(self);
 }
 
 static void read_end(struct document_follower *self, rt_err err) {
@@ -79,7 +79,7 @@ static void read_end(struct document_follower *self, rt_err err) {
     json_decref(self->unread);
     self->draft = self->unread = NULL;
     rt_arena_fini(&self->arena);
-    step_soon(self);
+    work_schedule(self);
 }
 
 static void record_follow(struct document_follower *self, const char *path,
@@ -107,7 +107,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     if (err == RT_ENOTFOUND &&
         !meta_records_are_current(broker_service_records(self->service), self->path))
         err = RT_EUNREACHABLE;
-    if (!err) err = broker_auth_record(op->data, &record);
+    if (!err) err = broker_auth_record_parse(op->data, &record);
     if (err && err != RT_ENOTFOUND) return read_end(self, err);
     if (!err && !json_is_true(json_object_get(record, "deleted")))
         json_object_set_new(json_object_get(self->draft, "records"), name, grants_of(self, record));
@@ -140,7 +140,7 @@ static void unread_fill(struct document_follower *self, const json_t *document) 
 static void on_document(struct meta_record_op *op, rt_err err) {
     struct document_follower *self = rt_container_of(op, struct document_follower, op);
     json_t *document = NULL;
-    if (!err) err = broker_auth_record(op->data, &document);
+    if (!err) err = broker_auth_record_parse(op->data, &document);
     if (err && err != RT_ENOTFOUND) return read_end(self, err);
     if (document) json_object_set_new(self->draft, "document", document);
     unread_fill(self, document);
@@ -187,13 +187,13 @@ static void follower_end(struct document_follower *self) {
     broker_service_unref(service);
 }
 
-static void on_step(struct rt_timer *timer) {
+static void work_fire(struct rt_timer *timer) {
     struct document_follower *self = rt_container_of(timer, struct document_follower, step);
     if (is_unwanted(self)) return follower_end(self);
     if (self->is_stale && !self->draft) read_begin(self);
     if (self->has_new_tables &&
         (self->awaits_tables || (self->value && self->kind->is_outdated(self->value))))
-        value_make(self);
+        value_build(self);
     self->has_new_tables = false;
     while (self->value && !rt_list_is_empty(&self->waiting)) {
         struct broker_document_watch *watch =
@@ -203,27 +203,27 @@ static void on_step(struct rt_timer *timer) {
     }
 }
 
-static void on_retry(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     struct document_follower *self = rt_container_of(timer, struct document_follower, retry);
     self->is_stale = true;
-    step_soon(self);
+    work_schedule(self);
 }
 
 static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
     (void)event;  // After the end of a session, changes may have been missed, too.
-    on_retry(&rt_container_of(change, struct document_follower, change)->retry);
+    retry_fire(&rt_container_of(change, struct document_follower, change)->retry);
 }
 
-static void on_tables(struct broker_tables_watch *watch, enum broker_table_kind kind,
-                      struct rt_bytes space, struct rt_bytes key) {
+static void on_tables_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                              struct rt_bytes space, struct rt_bytes key) {
     struct document_follower *self = rt_container_of(watch, struct document_follower, tables);
     (void)kind, (void)space, (void)key;
-    if (!self->has_new_tables) step_soon(self);
+    if (!self->has_new_tables) work_schedule(self);
     self->has_new_tables = true;
 }
 
 static void on_service_close(struct broker_service_hook *hook) {
-    step_soon(rt_container_of(hook, struct document_follower, hook));
+    work_schedule(rt_container_of(hook, struct document_follower, hook));
 }
 
 static struct document_follower *follower_new(struct broker_service *service,
@@ -239,9 +239,9 @@ static struct document_follower *follower_new(struct broker_service *service,
     rt_list_init(&self->link);
     rt_list_init(&self->served);
     rt_list_init(&self->waiting);
-    rt_timer_init(&self->step, service->loop, on_step, "broker.document");
-    rt_timer_init(&self->retry, service->loop, on_retry, "broker.document_retry");
-    self->tables.changed = on_tables;
+    rt_timer_init(&self->step, service->loop, work_fire, "broker.document");
+    rt_timer_init(&self->retry, service->loop, retry_fire, "broker.document_retry");
+    self->tables.changed = on_tables_changed;
     if (kind->is_outdated && broker_service_authorizes(service))
         broker_tables_watch(broker_service_tables(service), &self->tables);
     broker_service_ref(service);
@@ -271,12 +271,12 @@ void broker_document_watch_start(struct broker_document_watch *watch,
     watch->follower = watch->is_fresh ? follower_new(service, kind, space)
                                       : follower_shared(service, kind, space);
     rt_list_push_back(&watch->follower->waiting, &watch->link);
-    step_soon(watch->follower);
+    work_schedule(watch->follower);
 }
 
 void broker_document_watch_end(struct broker_document_watch *watch) {
     if (!watch->follower) return;
     rt_list_remove(&watch->link);
-    step_soon(watch->follower);
+    work_schedule(watch->follower);
     watch->follower = NULL;
 }

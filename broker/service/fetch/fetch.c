@@ -92,10 +92,10 @@ static void on_read(struct broker_topic_read *read) {
         return visit_end(read);
     visit->is_reading = false;
     broker_topic_hold(read->topic);
-    managed_ledger_prove(read->topic->log, &visit->proof, on_proved);
+    managed_ledger_prove_ownership(read->topic->log, &visit->proof, on_proved);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     if (err) return visit_refuse(visit, err, wait->why);
     if (visit->is_cancelled) return visit_refuse(visit, RT_ECANCELED, "The fetch has ended");
@@ -109,7 +109,7 @@ static void visit_begin(struct rt_task *task) {
     struct visit *visit = &run->visit;
     if (broker_service_is_stopping(visit->service))
         return visit_refuse(visit, RT_EAGAIN, "The broker is stopping");
-    visit->wait.done = on_topic;
+    visit->wait.done = on_topic_loaded;
     broker_topic_get(visit->service->topics, &run->name, &visit->wait, false);
 }
 
@@ -220,8 +220,8 @@ static void on_result(struct rt_task *task) {
     run_complete(run, NULL);
 }
 
-static void on_remote(void *context, struct broker_fetched *fetched,
-                      const struct broker_refusal *refusal, bool is_out_of_range) {
+static void on_remote_fetched(void *context, struct broker_fetched *fetched,
+                              const struct broker_refusal *refusal, bool is_out_of_range) {
     struct broker_fetch_run *run = context;
     run->fetch->is_out_of_range = is_out_of_range;
     if (!refusal) {
@@ -256,7 +256,7 @@ static void start_refuse(struct broker_fetch_run *run, enum broker_reason reason
     visit_end(&run->visit.read);
 }
 
-static void read_here(struct broker_fetch_run *run) {
+static void read_locally(struct broker_fetch_run *run) {
     assert(!run->is_visiting);
     run->is_visiting = true;
     run->tasks++;
@@ -269,7 +269,7 @@ static void read_here(struct broker_fetch_run *run) {
     rt_post(run->visit.service->loop, &run->start);
 }
 
-static void read_there(struct broker_fetch_run *run, const struct broker_location *owner) {
+static void read_from_owner(struct broker_fetch_run *run, const struct broker_location *owner) {
     if (!run->fetch->user)
         return start_refuse(run, BROKER_REASON_NOT_READY, "This broker does not own the topic");
     const struct broker_remote_read_options options = {.user = run->fetch->user,
@@ -278,7 +278,7 @@ static void read_there(struct broker_fetch_run *run, const struct broker_locatio
                                                        .subscription =
                                                            rt_buf_bytes(&run->subscription),
                                                        .range = run->range,
-                                                       .done = on_remote,
+                                                       .done = on_remote_fetched,
                                                        .context = run};
     run->remote = broker_remote_read_open(run->service, &options);
     if (!run->remote)
@@ -292,21 +292,21 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
             run, err == RT_EUNREACHABLE ? BROKER_REASON_NO_METADATA : BROKER_REASON_NOT_READY,
             query->why);
     if (run->fetch->place) place_remember(run->fetch->place, &query->location);
-    if (query->location.kind == BROKER_LOCATION_HERE) return read_here(run);
-    read_there(run, &query->location);
+    if (query->location.kind == BROKER_LOCATION_HERE) return read_locally(run);
+    read_from_owner(run, &query->location);
 }
 
 static void owner_find(struct broker_fetch_run *run) {
-    if (broker_resolve_is_here(run->service, &run->name)) return read_here(run);
+    if (broker_resolve_is_here(run->service, &run->name)) return read_locally(run);
     const struct broker_fetch_place *place = run->fetch->place;
     if (place && place->is_here) {
         run->visit.wait.only_held = true;
-        return read_here(run);
+        return read_locally(run);
     }
     if (place && place->urls.size) {
         const char *url = (const char *)place->urls.data;
-        return read_there(run,
-                          &(struct broker_location){.url = url, .url_tls = url + strlen(url) + 1});
+        return read_from_owner(
+            run, &(struct broker_location){.url = url, .url_tls = url + strlen(url) + 1});
     }
     run->owner.follows = true;
     run->owner.done = on_owner;

@@ -12,8 +12,8 @@ void broker_fetch_range_limit(struct broker_fetch_range *range) {
     if (range->wait_ms > BROKER_FETCH_WAIT_MAX_MS) range->wait_ms = BROKER_FETCH_WAIT_MAX_MS;
 }
 
-bool broker_fetched_has_room(const struct broker_fetched *fetched,
-                             const struct broker_fetch_range *range, size_t size) {
+bool broker_fetched_has_capacity(const struct broker_fetched *fetched,
+                                 const struct broker_fetch_range *range, size_t size) {
     return !fetched->count ||
            (fetched->count < BROKER_FETCH_ENTRIES_MAX && fetched->bytes + size <= range->bytes_max);
 }

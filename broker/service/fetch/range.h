@@ -54,8 +54,8 @@ struct broker_fetched {
 // Replaces defaults and values above the limits.
 void broker_fetch_range_limit(struct broker_fetch_range *range);
 // Whether an entry of this size may still be added.
-bool broker_fetched_has_room(const struct broker_fetched *fetched,
-                             const struct broker_fetch_range *range, size_t size);
+bool broker_fetched_has_capacity(const struct broker_fetched *fetched,
+                                 const struct broker_fetch_range *range, size_t size);
 // Whether the fetch has enough, and need not wait for further entries.
 bool broker_fetched_is_enough(const struct broker_fetched *fetched,
                               const struct broker_fetch_range *range);

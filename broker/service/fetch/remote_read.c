@@ -32,7 +32,7 @@ static void read_refuse(struct broker_remote_read *self, enum broker_reason reas
     self->done(self->context, &self->fetched, &(struct broker_refusal){reason, why}, false);
 }
 
-static void answer_reject(struct broker_remote_read *self) {
+static void reply_reject(struct broker_remote_read *self) {
     read_refuse(self, BROKER_REASON_OTHER, "The answer of the topic's owner is invalid");
 }
 
@@ -40,9 +40,9 @@ static void on_arrived(struct client_fetch_owner *owner, int64_t ledger, int64_t
                        struct rt_slice bytes) {
     struct broker_remote_read *self = read_of(owner);
     struct broker_entry_facts facts;
-    if (!broker_fetched_has_room(&self->fetched, &self->range, bytes.size) ||
+    if (!broker_fetched_has_capacity(&self->fetched, &self->range, bytes.size) ||
         broker_entry_facts(rt_slice_bytes(bytes), &facts))
-        return answer_reject(self);
+        return reply_reject(self);
     if (bytes.slab)
         rt_slab_recharge(bytes.slab, rt_flight_budget(self->service->loop, NULL),
                          rt_flight_budget(self->service->loop, self->account));
@@ -54,7 +54,7 @@ static void on_finished(struct client_fetch_owner *owner, struct rt_bytes bytes)
     struct broker_fetched *fetched = &self->fetched;
     struct broker_fetch_summary summary;
     if (broker_fetch_summary_decode(bytes, &summary) || summary.count != fetched->count)
-        return answer_reject(self);
+        return reply_reject(self);
     const struct broker_refusal refusal = {summary.reason, summary.why};
     fetched->last = summary.last;
     fetched->is_at_end = summary.is_at_end;

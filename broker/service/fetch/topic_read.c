@@ -26,7 +26,7 @@ static uint64_t last_readable(const struct broker_topic_read *self) {
                                          : broker_topic_last_readable(self->topic);
 }
 
-static void step_later(struct broker_topic_read *self) {
+static void work_schedule(struct broker_topic_read *self) {
     rt_flush_later(self->topic->loop, &self->step);
 }
 
@@ -89,7 +89,7 @@ static struct proto_ml_position latest_of(const struct broker_topic_read *self) 
 
 // Returns whether the position lies past the end of the log. A reader that waited there would miss
 // the entries up to it.
-static bool is_behind_end(const struct broker_topic_read *self, struct proto_ml_position after) {
+static bool is_past_end(const struct broker_topic_read *self, struct proto_ml_position after) {
     const struct broker_ledger_list *spans = spans_of(self);
     if (after.entry == INT64_MAX) return true;
     if (after.entry < 0 || !spans->count) return false;
@@ -106,7 +106,7 @@ static void start_find(struct broker_topic_read *self) {
     case BROKER_FETCH_EARLIEST: start_set(self, (struct proto_ml_position){-1, -1}); break;
     case BROKER_FETCH_LATEST: start_set(self, latest_of(self)); break;
     case BROKER_FETCH_AFTER:
-        self->is_out_of_range = is_behind_end(self, range->after);
+        self->is_out_of_range = is_past_end(self, range->after);
         if (self->is_out_of_range)
             return read_fail(self, BROKER_REASON_NOT_ALLOWED,
                              "The position lies behind the end of the topic");
@@ -117,7 +117,7 @@ static void start_find(struct broker_topic_read *self) {
 
 // READING
 
-static void entry_pass(struct broker_topic_read *self, const struct managed_entry *entry) {
+static void position_advance(struct broker_topic_read *self, const struct managed_entry *entry) {
     self->fetched.last = entry->position;
     self->place.next = broker_position_next(entry->position);
     if (entry->ordinal) self->reader.next = entry->ordinal + 1;
@@ -135,14 +135,16 @@ static bool entry_examine(struct broker_topic_read *self, struct broker_subscrip
     }
     enum broker_dispatch_decision decision = BROKER_DISPATCH_SKIP;
     view->next = self->reader.next;
-    if (!err) decision = broker_reader_sees(&self->reader, view, entry, &facts, self->is_from_part);
+    if (!err)
+        decision =
+            broker_reader_filter_entry(&self->reader, view, entry, &facts, self->is_from_part);
     if (decision == BROKER_DISPATCH_WAIT) return false;
     if (decision == BROKER_DISPATCH_SEND) {
         const struct broker_stored sent = {entry->payload.size, facts.messages, facts.is_chunk};
-        if (!broker_reader_take(&self->reader, view, &sent, sent.bytes)) return false;
+        if (!broker_reader_admit_entry(&self->reader, view, &sent, sent.bytes)) return false;
         broker_fetched_add(&self->fetched, entry->position, entry->payload, &facts);
     }
-    entry_pass(self, entry);
+    position_advance(self, entry);
     return !self->reader.is_full;
 }
 
@@ -157,7 +159,7 @@ static void on_entries(struct managed_read *storage, rt_err err) {
     struct broker_topic_read *self = rt_container_of(storage, struct broker_topic_read, storage);
     bool is_wanted = self->topic->state == BROKER_TOPIC_READY && !self->is_over;
     struct broker_subscription view;
-    broker_reader_stand_in(&self->reader, &view);
+    broker_reader_view_init(&self->reader, &view);
     if (err == RT_ENOTFOUND && storage->gone >= storage->first)
         gone_skip(self, storage->gone);
     else if (err)
@@ -180,7 +182,7 @@ static bool entries_read(struct broker_reader *reader) {
                                      .size_max = reader->room < READ_BYTES_MAX ? reader->room
                                                                                : READ_BYTES_MAX,
                                      .is_shared = !self->is_replay};
-    broker_reader_stand_in(reader, &view);
+    broker_reader_view_init(reader, &view);
     self->is_from_part = false;
     for (struct broker_part *part = self->topic->parts; part; part = part->next) {
         if (!part->kind->override_read) continue;
@@ -189,7 +191,7 @@ static bool entries_read(struct broker_reader *reader) {
     }
     self->fetched.is_at_end = storage->first > last;
     if (self->fetched.is_at_end) return false;
-    if (managed_ledger_is_at_hand(self->topic->log, storage->first))
+    if (managed_ledger_is_in_tail(self->topic->log, storage->first))
         storage->count_max = TAIL_COUNT_MAX;
     if (last - storage->first < storage->count_max)
         storage->count_max = (unsigned)(last - storage->first + 1);
@@ -199,7 +201,7 @@ static bool entries_read(struct broker_reader *reader) {
 
 // Returns whether a fetch that has waited in vain may use the last of its tenant's memory, which
 // nothing else uses. MQTT's requests keep their memory until its feed has read on.
-static bool may_exceed(const struct broker_topic_read *self) {
+static bool may_exceed_budget(const struct broker_topic_read *self) {
     const struct rt_budget *budget = rt_flight_budget(self->topic->loop, self->topic->account);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
     return !self->fetched.count && (now_ns >= self->timeout_ns || now_ns >= self->deadline_ns) &&
@@ -215,7 +217,7 @@ static enum broker_reader_state read_prepare(struct broker_reader *reader) {
         start_find(self);
     if (self->is_over || !self->has_start || broker_reader_features_wait(reader))
         return BROKER_READER_IDLE;
-    reader->has_memory = may_exceed(self);
+    reader->has_memory = may_exceed_budget(self);
     self->fetched.is_at_end = !reader->place && reader->next > last_readable(self);
     return self->fetched.is_at_end ? BROKER_READER_IDLE : BROKER_READER_READABLE;
 }
@@ -227,7 +229,7 @@ static bool has_enough(const struct broker_topic_read *self) {
             rt_budget_is_scarce(rt_flight_budget(topic->loop, topic->account)));
 }
 
-static void step_run(struct rt_flush *flush) {
+static void read_continue(struct rt_flush *flush) {
     struct broker_topic_read *self = rt_container_of(flush, struct broker_topic_read, step);
     struct broker_reader *reader = &self->reader;
     struct broker_fetched *fetched = &self->fetched;
@@ -258,11 +260,11 @@ static void step_run(struct rt_flush *flush) {
 }
 
 static void on_changed(struct broker_reader *reader) {
-    step_later(read_of(reader));
+    work_schedule(read_of(reader));
 }
 
 static void on_timer(struct rt_timer *timer) {
-    step_later(rt_container_of(timer, struct broker_topic_read, timer));
+    work_schedule(rt_container_of(timer, struct broker_topic_read, timer));
 }
 
 void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_read *read) {
@@ -282,7 +284,7 @@ void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_rea
     broker_topic_hold(topic);
     broker_reader_init(&read->reader, &from_position, topic->loop);
     broker_reader_attach(&read->reader, topic);
-    rt_flush_init(&read->step, step_run, "broker.fetch");
+    rt_flush_init(&read->step, read_continue, "broker.fetch");
     rt_timer_init(&read->timer, topic->loop, on_timer, "broker.fetch_wait");
     rt_timer_after(&read->timer, 0);
 }

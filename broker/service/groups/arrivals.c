@@ -61,7 +61,7 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     // A commit of a client that is on its way must not be overwritten.
     if (group->records[COORD_SECTION_PENDING] || group->appends > group->arrivals ||
         (!former &&
-         !coord_group_has_room(group, COORD_OFFSET_BYTES + group->key.size + offset.topic.size)))
+         !coord_group_has_memory(group, COORD_OFFSET_BYTES + group->key.size + offset.topic.size)))
         return arrival_end(&self->write, &busy);
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     if (act == BROKER_MIRROR_RENEWS)
@@ -81,8 +81,8 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     if (coord_changes_store(changes, &self->write)) arrival_end(&self->write, &busy);
 }
 
-static void recall_answer(struct arrival *self, struct coord_group *group,
-                          const struct coord_topic *topic) {
+static void last_offset_reply(struct arrival *self, struct coord_group *group,
+                              const struct coord_topic *topic) {
     const struct coord_offset wanted = {.topic = self->commit.topic,
                                         .partition = (int32_t)self->commit.partition};
     struct coord_offset last;
@@ -98,13 +98,13 @@ static void recall_answer(struct arrival *self, struct coord_group *group,
     arrival_free(self);
 }
 
-static void on_topic(struct coord_lookup *lookup) {
+static void on_topic_found(struct coord_lookup *lookup) {
     struct arrival *self = rt_container_of(lookup, struct arrival, lookup);
     const struct broker_mirror_commit *commit = &self->commit;
     const struct coord_topic *topic = lookup->topics;
     struct coord_group *group = coord_group_open(self->request->state, self->request->key);
     rt_list_remove(&self->link);
-    if (commit->act == BROKER_MIRROR_RECALLS) return recall_answer(self, group, topic);
+    if (commit->act == BROKER_MIRROR_RECALLS) return last_offset_reply(self, group, topic);
     if (topic->presence == COORD_TOPIC_UNDECIDED || coord_group_is_former(group))
         return arrival_end(&self->write, &busy);
     if (topic->presence != COORD_TOPIC_EXISTS || commit->partition >= topic->partitions ||
@@ -131,7 +131,7 @@ static void on_topic(struct coord_lookup *lookup) {
     offset_change(self, group, offset, has_former ? &former : NULL);
 }
 
-static void arrival_run(struct broker_remote_request *request) {
+static void arrival_serve(struct broker_remote_request *request) {
     static const struct broker_refusal malformed = {BROKER_REASON_NOT_ALLOWED,
                                                     "The commit of a mirror is malformed"};
     struct coord_machine *coordinator = request->state;
@@ -156,7 +156,7 @@ static void arrival_run(struct broker_remote_request *request) {
                               .keys = &self->key,
                               .count = 1,
                               .arena = &self->arena,
-                              .done = on_topic};
+                              .done = on_topic_found};
     coord_lookup_start(coordinator->groups, &self->lookup);
 }
 
@@ -164,7 +164,7 @@ void coord_arrivals_handler_add(struct coord_groups *groups) {
     const struct broker_remote_handler handler = {
         .name = broker_mirror_traits(groups->protocol.family)->commit_handler,
         .machines = groups->machines,
-        .run = arrival_run};
+        .run = arrival_serve};
     broker_remote_handler_add(groups->service, &handler);
 }
 

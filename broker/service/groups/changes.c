@@ -26,7 +26,7 @@ static void changes_free(struct coord_changes *changes) {
     changes->group->appends--;
     changes->group->removals -= changes->removals;
     changes->group->was_refused |= changes->err || changes->refusal.why;
-    coord_group_settle_later(changes->group);
+    coord_group_check_later(changes->group);
     rt_free(changes);
 }
 
@@ -84,7 +84,7 @@ static void changes_append(struct coord_changes *changes) {
     rt_arena_clear(&changes->arena);
 }
 
-void coord_changes_divide(struct coord_changes *changes) {
+void coord_changes_flush_if_large(struct coord_changes *changes) {
     size_t size = changes->arena.used_bytes + changes->records.size;
     if (size >= broker_service_message_size_max(changes->group->groups->service) / MESSAGE_PARTS)
         changes_append(changes);
@@ -129,7 +129,7 @@ void coord_changes_remove_offset(struct coord_changes *changes, const struct coo
     coord_changes_put_offset(changes, COORD_SECTION_UNMIRRORED, &removal);
     coord_changes_remove(changes, COORD_SECTION_OFFSETS,
                          offset_name(changes, COORD_SECTION_OFFSETS, offset));
-    coord_changes_divide(changes);
+    coord_changes_flush_if_large(changes);
 }
 
 static void section_remove(struct coord_changes *changes, enum coord_section section,
@@ -143,7 +143,7 @@ static void section_remove(struct coord_changes *changes, enum coord_section sec
                                                                : COORD_REMOVAL_STAYS_HERE);
         } else {
             coord_changes_remove(changes, section, each->name);
-            coord_changes_divide(changes);
+            coord_changes_flush_if_large(changes);
         }
     }
 }

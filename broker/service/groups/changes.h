@@ -26,7 +26,7 @@ void coord_changes_remove(struct coord_changes *changes, enum coord_section sect
 void coord_changes_put_offset(struct coord_changes *changes, enum coord_section section,
                               const struct coord_offset *offset);
 // What follows may go into another append, which is stored or refused by itself.
-void coord_changes_divide(struct coord_changes *changes);
+void coord_changes_flush_if_large(struct coord_changes *changes);
 // These two divide after each offset or record.
 void coord_changes_remove_offset(struct coord_changes *changes, const struct coord_offset *offset,
                                  enum coord_removal reach);

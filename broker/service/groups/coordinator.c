@@ -9,7 +9,7 @@
 enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
 enum { ORDERS_PER_MS_BITS = 20 };
 
-static void space_recharge(struct coord_group_space *space, size_t former, size_t now) {
+static void namespace_recharge(struct coord_group_space *space, size_t former, size_t now) {
     rt_charge_set(&space->charge, space->budget, space->charge.bytes - former + now);
 }
 
@@ -18,7 +18,7 @@ static void space_recharge(struct coord_group_space *space, size_t former, size_
 void coord_group_set_kind(struct coord_group *group, const struct coord_group_kind *kind) {
     if (group->kind == kind) return;
     if (group->kind) group->kind->close(group);
-    space_recharge(group->tenancy, group->kind_bytes, 0);
+    namespace_recharge(group->tenancy, group->kind_bytes, 0);
     group->kind_bytes = 0;
     group->kind = kind;
     group->state = kind ? kind->open(group) : NULL;
@@ -30,7 +30,7 @@ bool coord_group_has_members(const struct coord_group *group) {
     return group->kind && group->kind->summarize(group).has_members;
 }
 
-void coord_group_note_member(struct coord_group *group) {
+void coord_group_mark_member_seen(struct coord_group *group) {
     group->called_ms = coord_now_ms(group->groups);
     group->present_ms = group->called_ms + group->groups->protocol.presence_ms;
 }
@@ -69,7 +69,7 @@ void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms) {
 
 // A record takes its predecessor's place in the queue of unmirrored records, so that frequent
 // commits do not starve it.
-static void mirror_follow(struct coord_stored *stored, struct coord_stored *former) {
+static void mirror_if_changed(struct coord_stored *stored, struct coord_stored *former) {
     const struct coord_group *group = stored->group;
     const int64_t offset = coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset;
     const int64_t before = former ? coord_stored_offset(former, COORD_SECTION_OFFSETS).offset : -1;
@@ -99,7 +99,7 @@ static size_t record_bytes(const struct coord_stored *stored) {
 
 static void record_free(struct coord_group *group, enum coord_section section,
                         struct coord_stored *stored) {
-    space_recharge(group->tenancy, record_bytes(stored), 0);
+    namespace_recharge(group->tenancy, record_bytes(stored), 0);
     rt_list_remove(&stored->mirror_link);
     HASH_DEL(group->records[section], stored);
     rt_free(stored);
@@ -117,7 +117,7 @@ static struct coord_stored *record_add(struct coord_group *group,
     stored->name = RT_BYTES(stored->bytes, key->name.size);
     stored->value = RT_BYTES(kept ? stored->bytes + key->name.size : NULL, value.size);
     HASH_ADD_KEYPTR(hh, group->records[key->section], stored->bytes, key->name.size, stored);
-    space_recharge(group->tenancy, 0, record_bytes(stored));
+    namespace_recharge(group->tenancy, 0, record_bytes(stored));
     return stored;
 }
 
@@ -154,7 +154,7 @@ rt_err coord_machine_apply(struct coord_machine *coordinator, const struct broke
     struct coord_stored *former = coord_group_record(group, key.section, key.name);
     struct coord_stored *stored =
         record->value.size ? record_add(group, &key, record->value) : NULL;
-    if (stored && key.section == COORD_SECTION_OFFSETS) mirror_follow(stored, former);
+    if (stored && key.section == COORD_SECTION_OFFSETS) mirror_if_changed(stored, former);
     if (stored && key.section == COORD_SECTION_UNMIRRORED) coord_stored_mirror_later(stored);
     if (key.section == COORD_SECTION_EMPTINESS && coordinator->is_started) {
         coord_group_mirror_later(group, 0);
@@ -213,16 +213,16 @@ struct rt_bytes coord_group_config(const struct coord_group *group, const char *
 
 // THE BUDGET OF A NAMESPACE
 
-struct coord_group_space *coord_machine_space(const struct coord_machine *coordinator,
-                                              struct rt_bytes name) {
+struct coord_group_space *coord_machine_namespace(const struct coord_machine *coordinator,
+                                                  struct rt_bytes name) {
     struct coord_group_space *space = NULL;
     HASH_FIND(hh, coordinator->spaces, name.data, name.size, space);
     return space;
 }
 
-static struct coord_group_space *space_open(struct coord_machine *coordinator,
-                                            struct rt_bytes name) {
-    struct coord_group_space *space = coord_machine_space(coordinator, name);
+static struct coord_group_space *namespace_open(struct coord_machine *coordinator,
+                                                struct rt_bytes name) {
+    struct coord_group_space *space = coord_machine_namespace(coordinator, name);
     if (space) return space;
     space = rt_alloc_zero(1, sizeof(*space) + name.size + 1);
     memcpy(space->name, name.data, name.size);
@@ -232,7 +232,7 @@ static struct coord_group_space *space_open(struct coord_machine *coordinator,
     return space;
 }
 
-bool coord_group_has_room(struct coord_group *group, size_t more_bytes) {
+bool coord_group_has_memory(struct coord_group *group, size_t more_bytes) {
     const struct coord_group_space *space = group->tenancy;
     const char *tag = broker_mirror_traits(group->groups->protocol.family)->listener;
     bool fits = space->charge.bytes + more_bytes <= group->groups->protocol.space_bytes_max;
@@ -247,14 +247,14 @@ bool coord_group_has_room(struct coord_group *group, size_t more_bytes) {
 }
 
 void coord_group_set_memory(struct coord_group *group, size_t bytes) {
-    space_recharge(group->tenancy, group->kind_bytes, bytes);
+    namespace_recharge(group->tenancy, group->kind_bytes, bytes);
     group->kind_bytes = bytes;
-    coord_group_settle_later(group);
+    coord_group_check_later(group);
 }
 
 // THE LIFE OF A GROUP
 
-void coord_group_settle_later(struct coord_group *group) {
+void coord_group_check_later(struct coord_group *group) {
     struct coord_machine *coordinator = group->coordinator;
     if (!rt_list_is_linked(&group->unsettled_link))
         rt_list_push_back(&coordinator->unsettled, &group->unsettled_link);
@@ -277,7 +277,7 @@ static struct coord_group *group_new(struct coord_machine *coordinator,
     rt_list_init(&group->unsettled_link);
     rt_list_push_back(&coordinator->reviews, &group->review_link);
     HASH_ADD_KEYPTR(hh, space->groups, group->key.data, key.size, group);
-    space_recharge(space, 0, GROUP_BYTES + key.size);
+    namespace_recharge(space, 0, GROUP_BYTES + key.size);
     return group;
 }
 
@@ -285,11 +285,11 @@ struct coord_group *coord_group_open(struct coord_machine *coordinator, struct r
     struct rt_bytes space_name, name;
     struct coord_group *group = NULL;
     if (!coord_group_key_split(key, &space_name, &name)) return NULL;
-    struct coord_group_space *space = space_open(coordinator, space_name);
+    struct coord_group_space *space = namespace_open(coordinator, space_name);
     HASH_FIND(hh, space->groups, key.data, key.size, group);
     if (!group) group = group_new(coordinator, space, key);
     unused_kind_close(group);
-    coord_group_settle_later(group);
+    coord_group_check_later(group);
     return group;
 }
 
@@ -326,7 +326,7 @@ void coord_group_hold(struct coord_group *group) {
 void coord_group_drop(struct coord_group *group) {
     assert(group->holds);
     group->holds--;
-    coord_group_settle_later(group);
+    coord_group_check_later(group);
 }
 
 // Keeps a group with a recent member: members that broadcast store nothing, and a group that is
@@ -336,7 +336,7 @@ static bool has_recent_member(const struct coord_group *group) {
            coord_now_ms(group->groups) - group->called_ms < BROKER_OWNER_GRACE_MS;
 }
 
-void coord_group_release(struct coord_group *group) {
+void coord_group_free_if_unused(struct coord_group *group) {
     unused_kind_close(group);
     for (size_t i = 0; i < COORD_SECTIONS; i++) {
         if (group->records[i]) return;
@@ -360,7 +360,7 @@ void coord_group_free(struct coord_group *group) {
     while (!rt_list_is_empty(&group->calls)) rt_list_remove(group->calls.next);
     rt_list_remove(&group->review_link);
     rt_list_remove(&group->unsettled_link);
-    space_recharge(space, GROUP_BYTES + group->key.size, 0);
+    namespace_recharge(space, GROUP_BYTES + group->key.size, 0);
     HASH_DEL(space->groups, group);
     rt_free(group);
     if (space->groups) return;

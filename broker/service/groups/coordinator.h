@@ -72,8 +72,8 @@ static inline enum broker_owned_kind coord_owned_kind(const struct coord_groups 
 
 rt_err coord_machine_apply(struct coord_machine *coordinator, const struct broker_record *record);
 // Both return NULL if there is none.
-struct coord_group_space *coord_machine_space(const struct coord_machine *coordinator,
-                                              struct rt_bytes name);
+struct coord_group_space *coord_machine_namespace(const struct coord_machine *coordinator,
+                                                  struct rt_bytes name);
 struct coord_stored *coord_group_record(const struct coord_group *group, enum coord_section section,
                                         struct rt_bytes name);
 struct coord_offset coord_stored_offset(const struct coord_stored *stored,
@@ -88,9 +88,9 @@ void coord_stored_mirror_later(struct coord_stored *stored);
 void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms);
 
 bool coord_group_has_kind_records(const struct coord_group *group);
-void coord_group_settle_later(struct coord_group *group);
+void coord_group_check_later(struct coord_group *group);
 // Closes the kind, and frees the group, if nothing keeps them.
-void coord_group_release(struct coord_group *group);
+void coord_group_free_if_unused(struct coord_group *group);
 void coord_group_free(struct coord_group *group);
 
 // Returns the `order` of a new commit. That of a group's first offset is the time, shifted left, so

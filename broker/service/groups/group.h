@@ -118,7 +118,7 @@ void coord_group_end_former(struct coord_group *group);
 // Gives the group this kind unless it has it. The group must have no records of another kind.
 void coord_group_set_kind(struct coord_group *group, const struct coord_group_kind *kind);
 // Called when a member or committer has made a request.
-void coord_group_note_member(struct coord_group *group);
+void coord_group_mark_member_seen(struct coord_group *group);
 bool coord_group_has_members(const struct coord_group *group);
 // A hold keeps the group and its kind, unless the machine stops.
 void coord_group_hold(struct coord_group *group);
@@ -139,7 +139,7 @@ rt_err coord_group_convert(struct coord_group *group, unsigned type,
 // broker's memory. Stored records count by themselves. Appends never check it: a kind asks before
 // it takes a member or more metadata.
 
-bool coord_group_has_room(struct coord_group *group, size_t more_bytes);
+bool coord_group_has_memory(struct coord_group *group, size_t more_bytes);
 // Sets the bytes that the kind has in memory beyond its records.
 void coord_group_set_memory(struct coord_group *group, size_t bytes);
 

@@ -24,7 +24,7 @@ struct coord_protocol {
     const char *space_bytes_key;  // names that limit in the log
     int64_t retention_ms;         // of the offsets of a group without members; 0: for ever
     // If 0, the members of a group are those of its kind. Otherwise they are tracked elsewhere, and
-    // the group counts as having some for this time after coord_group_note_member().
+    // the group counts as having some for this time after coord_group_mark_member_seen().
     uint64_t presence_ms;
     bool has_mirrors;         // otherwise existing mirrors are removed
     const bool *is_stopping;  // of this loop's listener: no further calls to other brokers begin

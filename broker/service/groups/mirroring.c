@@ -71,7 +71,7 @@ static void on_moved(struct broker_remote_call *call, const struct broker_refusa
 }
 
 // The mirrors of a deleted topic have gone with it.
-static void on_topic(struct coord_lookup *lookup) {
+static void on_topic_found(struct coord_lookup *lookup) {
     struct sending *sending = rt_container_of(lookup, struct sending, lookup);
     const struct coord_topic *topic = lookup->topics;
     if (!coord_topic_has_id(topic, &sending->key.id) || sending->partition >= topic->partitions)
@@ -108,14 +108,14 @@ static void sending_start(struct coord_mirroring *mirroring, const struct coord_
                                             .keys = &sending->key,
                                             .count = 1,
                                             .arena = arena,
-                                            .done = on_topic};
+                                            .done = on_topic_found};
     rt_list_push_back(&mirroring->sendings, &sending->link);
     mirroring->sending_count++;
     mirroring->round_moves++;
     coord_lookup_start(group->groups, &sending->lookup);
 }
 
-static void round_later(struct coord_mirroring *mirroring) {
+static void round_schedule(struct coord_mirroring *mirroring) {
     const uint64_t now_ns = rt_loop_now(mirroring->coordinator->groups->loop);
     const uint64_t rested_ns = mirroring->rested_ns;
     if (!mirroring->hurries && !mirroring->round_moves)
@@ -142,14 +142,14 @@ static void round_continue(struct coord_mirroring *mirroring) {
     if (mirroring->round_moves)
         mirroring->rested_ns = rt_loop_now(mirroring->coordinator->groups->loop) +
                                mirroring->round_moves * INTERVAL_PER_MOVE_MS * RT_NS_PER_MS;
-    round_later(mirroring);
+    round_schedule(mirroring);
 }
 
 void coord_mirroring_hurry(struct coord_machine *coordinator) {
     struct coord_mirroring *mirroring = coordinator->mirroring;
     if (!mirroring || mirroring->hurries) return;
     mirroring->hurries = true;
-    if (rt_timer_is_armed(&mirroring->timer)) round_later(mirroring);
+    if (rt_timer_is_armed(&mirroring->timer)) round_schedule(mirroring);
 }
 
 static void round_fire(struct rt_timer *timer) {

@@ -91,8 +91,8 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     return true;
 }
 
-static bool on_answered(struct broker_fan_out *fan_out, size_t index,
-                        const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_reply(struct broker_fan_out *fan_out, size_t index,
+                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     const struct coord_probing *self = rt_container_of(fan_out, struct coord_probing, fan_out);
     if (refusal || !answer.size || answer.data[0] > BROKER_PROBE_ABANDONED) return false;
     struct rt_reader reader = rt_reader_over(rt_bytes_skip(answer, 1));
@@ -101,7 +101,7 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     return false;
 }
 
-static void on_all_answered(struct broker_fan_out *fan_out) {
+static void on_all_replies(struct broker_fan_out *fan_out) {
     struct coord_probing *self = rt_container_of(fan_out, struct coord_probing, fan_out);
     struct target *targets = targets_of(self);
     size_t kept = 0;
@@ -146,11 +146,11 @@ static void on_topics(struct coord_lookup *lookup) {
     self->fan_out = (struct broker_fan_out){.count = may_call ? target_count(self) : 0,
                                             .concurrency = CONCURRENCY,
                                             .prepare = call_prepare,
-                                            .answered = on_answered,
-                                            .done = on_all_answered};
+                                            .answered = on_reply,
+                                            .done = on_all_replies};
     if (*group->groups->protocol.is_stopping ||
         !broker_fan_out_start(group->groups->service, &self->fan_out))
-        on_all_answered(&self->fan_out);
+        on_all_replies(&self->fan_out);
 }
 
 static void round_start(struct coord_probing *self) {
@@ -176,7 +176,7 @@ static void round_start(struct coord_probing *self) {
 
 // Returns the index of the topic's key, and adds the key unless it is the last one. The partitions
 // of a member come topic by topic.
-static uint32_t key_need(struct coord_probing *self, struct rt_bytes topic) {
+static uint32_t topic_key_intern(struct coord_probing *self, struct rt_bytes topic) {
     const uint32_t count = key_count(self);
     if (count && rt_bytes_equal(keys_of(self)[count - 1].name, topic)) return count - 1;
     const struct coord_topic_key key = {.name = rt_arena_copy(&self->names, topic)};
@@ -205,7 +205,7 @@ static void assigned_add(void *context, const struct coord_assigned *assigned) {
         return;
     const struct rt_bytes host = assigned->client_host;  // it begins with a slash
     target_add(
-        self, (struct target){.topic = key_need(self, wanted.topic),
+        self, (struct target){.topic = topic_key_intern(self, wanted.topic),
                               .partition = (uint32_t)wanted.partition,
                               .client = broker_client_key_of(
                                   assigned->client_id, host.size ? rt_bytes_skip(host, 1) : host)});
@@ -216,7 +216,7 @@ static void shared_topics_add(struct coord_probing *self) {
     self->group->kind->list_topics(self->group, &list, &self->round_arena);
     const struct rt_bytes *names = (const void *)list.data;
     self->seen = list.size / sizeof(*names);
-    for (size_t i = 0; i < self->seen; i++) (void)key_need(self, names[i]);
+    for (size_t i = 0; i < self->seen; i++) (void)topic_key_intern(self, names[i]);
     rt_buf_fini(&list);
 }
 
@@ -290,7 +290,7 @@ static void targets_load(struct coord_group *group) {
         target.evidence = broker_probe_evidence_read(&reader);
         if (rt_reader_failed(&reader)) return;
         struct coord_probing *self = group->probing ? group->probing : probing_begin(group);
-        target.topic = key_need(self, topic);
+        target.topic = topic_key_intern(self, topic);
         target_add(self, target);
     }
 }
@@ -316,7 +316,7 @@ static void targets_store(struct coord_group *group) {
     struct rt_buf value = {0};
     if (group->probing) targets_encode(group->probing, &value);
     if (!group->appends && !rt_bytes_equal(rt_buf_bytes(&value), stored) &&
-        (value.size <= stored.size || coord_group_has_room(group, value.size - stored.size))) {
+        (value.size <= stored.size || coord_group_has_memory(group, value.size - stored.size))) {
         struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
         coord_changes_put(changes, COORD_SECTION_CONFIGS, RT_BYTES_LITERAL(COORD_PROBES_CONFIG),
                           rt_buf_bytes(&value));

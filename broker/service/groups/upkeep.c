@@ -17,7 +17,7 @@ enum {
 };
 
 // The next review repeats changes that fail.
-static void changes_try(struct coord_changes *changes) {
+static void changes_try_store(struct coord_changes *changes) {
     if (changes) RT_IGNORE(coord_changes_store(changes, NULL));
 }
 
@@ -38,7 +38,7 @@ static void emptiness_store(struct coord_group *group) {
         coord_emptiness_encode(coord_wall_ms(group->groups), &value);
     coord_changes_put(changes, COORD_SECTION_EMPTINESS, RT_BYTES_LITERAL(""), rt_buf_bytes(&value));
     rt_buf_fini(&value);
-    changes_try(changes);
+    changes_try_store(changes);
 }
 
 static uint64_t empty_since_ms(const struct coord_group *group) {
@@ -47,13 +47,13 @@ static uint64_t empty_since_ms(const struct coord_group *group) {
     return stored && coord_emptiness_decode(stored->value, &since_ms) ? since_ms : 0;
 }
 
-static void settle_fire(struct rt_timer *timer) {
+static void group_check_fire(struct rt_timer *timer) {
     struct coord_machine *coordinator = rt_container_of(timer, struct coord_machine, settle);
     for (struct rt_list *node; (node = rt_list_pop_front(&coordinator->unsettled));) {
         struct coord_group *group = rt_container_of(node, struct coord_group, unsettled_link);
         if (!group->appends && !group->was_refused && emptiness_is_wrong(group))
             emptiness_store(group);
-        coord_group_release(group);
+        coord_group_free_if_unused(group);
     }
 }
 
@@ -82,7 +82,7 @@ void coord_retention_extend(struct coord_changes *changes, const struct coord_gr
 static void retention_forget(struct coord_group *group) {
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     coord_changes_remove(changes, COORD_SECTION_CONFIGS, RT_BYTES_LITERAL(ASKED_RETENTION));
-    changes_try(changes);
+    changes_try_store(changes);
 }
 
 static bool is_older(const struct coord_group *group, uint64_t time_ms, uint64_t age_ms) {
@@ -115,7 +115,7 @@ static void offsets_expire(struct coord_group *group, uint64_t retention_ms) {
         if (!changes) changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
         coord_changes_remove_offset(changes, &offset, COORD_REMOVAL_STAYS_HERE);
     }
-    changes_try(changes);
+    changes_try_store(changes);
 }
 
 static void group_expire(struct coord_group *group) {
@@ -129,7 +129,7 @@ static void group_expire(struct coord_group *group) {
         return;
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     coord_changes_remove_group(changes);
-    changes_try(changes);
+    changes_try_store(changes);
 }
 
 // REVIEWS
@@ -153,7 +153,7 @@ static void mirrors_refresh(struct coord_group *group, uint64_t now_ms) {
 // Returns about the number of records that it has looked at.
 static size_t group_review(struct coord_group *group, uint64_t now_ms) {
     group->was_refused = false;
-    coord_group_settle_later(group);
+    coord_group_check_later(group);
     if (coord_group_is_former(group)) coord_group_end_former(group);
     if (group->groups->protocol.review) group->groups->protocol.review(group);
     mirrors_refresh(group, now_ms);
@@ -170,7 +170,8 @@ static size_t group_review(struct coord_group *group, uint64_t now_ms) {
 static enum broker_name_state group_state_of(void *context, const char *space, struct rt_bytes name,
                                              uint64_t *idle_since_ms) {
     const struct coord_machine *coordinator = context;
-    const struct coord_group_space *tenancy = coord_machine_space(coordinator, rt_bytes_of(space));
+    const struct coord_group_space *tenancy =
+        coord_machine_namespace(coordinator, rt_bytes_of(space));
     const struct coord_group *group = NULL;
     struct rt_arena arena = {0};
     const struct rt_bytes key = coord_group_key(space, name, &arena);
@@ -197,7 +198,7 @@ static void review_fire(struct rt_timer *timer) {
     }
     if (now_ms >= coordinator->sweep_ms) {
         coordinator->sweep_ms = now_ms + COORD_REVIEW_MS;
-        broker_owner_sweep_step(&coordinator->owners, coordinator->groups->service);
+        broker_owner_sweep_continue(&coordinator->owners, coordinator->groups->service);
     }
     if (records >= REVIEW_RECORDS_MAX) return rt_timer_after(timer, 0);
     rt_timer_at_tick(timer, REVIEW_TICK_MS * RT_NS_PER_MS);
@@ -212,11 +213,12 @@ void coord_upkeep_init(struct coord_machine *coordinator) {
     rt_list_init(&coordinator->reviews);
     rt_list_init(&coordinator->unsettled);
     rt_timer_init(&coordinator->review, coordinator->groups->loop, review_fire, "groups.review");
-    rt_timer_init(&coordinator->settle, coordinator->groups->loop, settle_fire, "groups.settle");
+    rt_timer_init(&coordinator->settle, coordinator->groups->loop, group_check_fire,
+                  "groups.settle");
 }
 
 void coord_upkeep_start(struct coord_machine *coordinator) {
-    settle_fire(&coordinator->settle);  // deleted groups of the replay must not be listed
+    group_check_fire(&coordinator->settle);  // deleted groups of the replay must not be listed
     // Groups without records are unknown until their members have called.
     coordinator->sweep_ms =
         coord_now_ms(coordinator->groups) + coordinator->groups->protocol.presence_ms;

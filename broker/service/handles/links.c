@@ -100,7 +100,7 @@ static void key_print(const struct broker_handle_user *user, bool is_remote, str
 
 // Disconnects a link whose credentials have expired. All its producers and consumers then look
 // their topics up, which is refused.
-static void expiry_check(struct rt_timer *timer) {
+static void expiry_fire(struct rt_timer *timer) {
     struct broker_link *link = rt_container_of(timer, struct broker_link, expiry);
     uint64_t now_s = rt_machine_wall_ns(rt_loop_machine(timer->loop)) / RT_NS_PER_S;
     uint64_t left_s = now_s < link->expires_s ? link->expires_s - now_s : EXPIRY_CHECK_S;
@@ -175,8 +175,8 @@ static struct broker_link *link_new(struct broker_service *service,
     link->is_kept = user->is_broker;
     link->refs = link->is_kept;
     link->expires_s = user->expires_s;
-    rt_timer_init(&link->expiry, service->loop, expiry_check, "service.link_expiry");
-    if (link->expires_s) expiry_check(&link->expiry);
+    rt_timer_init(&link->expiry, service->loop, expiry_fire, "service.link_expiry");
+    if (link->expires_s) expiry_fire(&link->expiry);
     HASH_ADD_KEYPTR(hh, link->links->by_user, link->key.data, link->key.size, link);
     return link;
 }

@@ -112,8 +112,8 @@ static void on_disconnected(struct client_local *interface) {
 
 // Returns whether the user can reach other brokers. Without credentials they would take it for the
 // anonymous role, and with those of a proxy's client they would not check the proxy.
-static bool reaches_others(const struct broker_service *service,
-                           const struct broker_handle_user *user) {
+static bool may_reach_other_brokers(const struct broker_service *service,
+                                    const struct broker_handle_user *user) {
     const char *anonymous = service->config->anonymous_role;
     if (user->is_broker || !broker_service_authenticates(service)) return true;
     if (user->proxy) return false;
@@ -135,7 +135,7 @@ struct broker_local *broker_local_new(struct broker_service *service,
                                     .expires_s = user->expires_s,
                                     .is_permitted = user->is_permitted,
                                     .client = rt_arena_optional_text(&local->arena, user->client)};
-    local->reaches_others = reaches_others(service, user);
+    local->reaches_others = may_reach_other_brokers(service, user);
     local->refs = 1;
     rt_list_init(&local->queries);
     broker_principal_init(&local->principal, service, NULL);

@@ -154,8 +154,7 @@ static void on_activated(const struct broker_local_member *member, bool is_activ
 }
 
 // The client also accepts an ACK_RESPONSE as the reply to a request to unsubscribe.
-static void on_answered(struct broker_local_member *member,
-                        const struct broker_relay_event *event) {
+static void on_reply(struct broker_local_member *member, const struct broker_relay_event *event) {
     const struct proto_pulsar_command stored = {
         .type = PROTO_PULSAR_ACK_RESPONSE,
         .ack_response = {.request_id = event->request, .message = RT_BYTES_LITERAL("stored")}};
@@ -197,7 +196,7 @@ static void on_event(struct broker_relay_owner *owner, const struct broker_relay
     case RELAY_DELIVERED: return on_delivered(member, &event->delivery);
     case RELAY_ACTIVATED: return on_activated(member, event->is_active);
     case RELAY_ENDED: return end_of_topic_send(member);
-    case RELAY_ANSWERED: return on_answered(member, event);
+    case RELAY_ANSWERED: return on_reply(member, event);
     case RELAY_FOUND_LAST: return on_last_found(member, &event->last);
     case RELAY_RELEASED: return on_released(member);
     case RELAY_THROTTLED: rt_panic("the relay holds entries back itself");

@@ -32,7 +32,7 @@ void broker_local_queries_abandon(struct broker_local *local) {
 }
 
 // The client may disconnect while it handles an answer, so the query leaves the list before.
-static void query_answer(struct query *query, const struct proto_pulsar_command *answer) {
+static void query_reply(struct query *query, const struct proto_pulsar_command *answer) {
     rt_list_remove(&query->link);
     broker_local_send(query->local, answer);
     query_free(query);
@@ -58,7 +58,7 @@ static void on_partitions(struct broker_partitions_query *partitions, rt_err err
     if (err == RT_ENOTFOUND) return query_refuse(query, BROKER_REASON_NO_TOPIC, partitions->why);
     if (err == RT_ETOOBIG) return query_refuse(query, BROKER_REASON_NOT_ALLOWED, partitions->why);
     if (err) return query_refuse(query, BROKER_REASON_NO_METADATA, partitions->why);
-    query_answer(query, &answer);
+    query_reply(query, &answer);
 }
 
 static void on_owner(struct broker_owner_query *owner, rt_err err) {
@@ -81,12 +81,12 @@ static void on_owner(struct broker_owner_query *owner, rt_err err) {
                                                                  : PROTO_PULSAR_LOOKUP_CONNECT,
             .authoritative = found->is_authoritative,
             .has_response = true}};
-    query_answer(query, &answer);
+    query_reply(query, &answer);
 }
 
 // STARTING
 
-static void query_run(struct query *query) {
+static void query_resolve(struct query *query) {
     if (query->finds_owner)
         broker_resolve_owner(query->local->service, &query->name, &query->owner);
     else
@@ -96,7 +96,7 @@ static void query_run(struct query *query) {
 // The error texts are those of Pulsar's listener.
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct query *query = rt_container_of(permission, struct query, permission);
-    if (!err) return query_run(query);
+    if (!err) return query_resolve(query);
     if (err == RT_ENOTFOUND && !query->finds_owner)
         return query_refuse(query, BROKER_REASON_NO_TOPIC,
                             "Tenant or namespace or topic does not exist");
@@ -122,7 +122,7 @@ static void query_start(struct query *query, struct rt_bytes topic) {
         return query_free(query);
     }
     if (local->user.is_permitted || broker_principal_is_superuser(&local->principal))
-        return query_run(query);
+        return query_resolve(query);
     const struct broker_access access = {.action = BROKER_LOOKUP, .topic = &query->name};
     broker_permission_check(&query->permission, &local->principal, &access, on_permission);
 }

@@ -51,7 +51,7 @@ struct late_answer {
     const struct broker_refusal *refusal;
 };
 
-static void late_answer_send(struct rt_task *task) {
+static void late_reply_send(struct rt_task *task) {
     struct late_answer *answer = rt_container_of(task, struct late_answer, task);
     if (answer->refusal)
         broker_local_send_error(answer->local, answer->request, answer->refusal);
@@ -66,6 +66,6 @@ void broker_local_answer_later(struct broker_local *local, uint64_t request,
     struct late_answer *answer = RT_NEW(struct late_answer);
     *answer = (struct late_answer){.local = local, .request = request, .refusal = refusal};
     local->refs++;
-    rt_task_init(&answer->task, late_answer_send, "service.local_answer");
+    rt_task_init(&answer->task, late_reply_send, "service.local_answer");
     rt_defer(local->service->loop, &answer->task);
 }

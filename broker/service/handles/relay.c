@@ -13,7 +13,7 @@ void broker_relay_event_free(struct broker_relay_event *event) {
     rt_free(event);
 }
 
-static void event_arrive(struct rt_task *task) {
+static void on_event_arrived(struct rt_task *task) {
     struct broker_relay_event *event = rt_container_of(task, struct broker_relay_event, task);
     struct broker_relay *relay = event->relay;
     bool is_last = event->kind == RELAY_RELEASED;
@@ -53,7 +53,7 @@ struct broker_relay_event *broker_relay_event_closed(struct broker_relay *relay,
 }
 
 void broker_relay_event_post(struct broker_relay_event *event) {
-    rt_task_init(&event->task, event_arrive, "service.relay_event");
+    rt_task_init(&event->task, on_event_arrived, "service.relay_event");
     rt_post(event->relay->near->loop, &event->task);
 }
 
@@ -65,7 +65,7 @@ void broker_relay_post_refusal(void *relay, const struct broker_refusal *refusal
 
 // THE FAR END
 
-static void far_attach(struct rt_task *task) {
+static void owner_loop_attach(struct rt_task *task) {
     static const struct broker_refusal stopping = {BROKER_REASON_NOT_READY,
                                                    "The broker is stopping"};
     struct broker_relay *relay = rt_container_of(task, struct broker_relay, attach_task);
@@ -81,7 +81,7 @@ static void far_attach(struct rt_task *task) {
     relay->kind->attach(relay);
 }
 
-static void far_detach(struct rt_task *task) {
+static void owner_loop_detach(struct rt_task *task) {
     struct broker_relay *relay = rt_container_of(task, struct broker_relay, detach_task);
     if (relay->is_attached)
         relay->kind->detach(relay);
@@ -134,8 +134,8 @@ void broker_relay_start(struct broker_relay *relay, struct broker_service *servi
     attachment->address = "";
     attachment->software = rt_arena_optional_text(arena, user->client ? user->client : "");
     broker_service_ref(service);
-    rt_task_init(&relay->attach_task, far_attach, "service.relay_attach");
-    rt_task_init(&relay->detach_task, far_detach, "service.relay_detach");
+    rt_task_init(&relay->attach_task, owner_loop_attach, "service.relay_attach");
+    rt_task_init(&relay->detach_task, owner_loop_detach, "service.relay_detach");
     rt_post(relay->far->loop, &relay->attach_task);
 }
 

@@ -72,7 +72,7 @@ static void on_released(void *context) {
 
 // ORDERS
 
-static void on_answered(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_reply(struct service_request *request, const struct broker_refusal *refusal) {
     struct posted_order *posted = rt_container_of(request, struct posted_order, last.request);
     const struct service_last_message *last = &posted->last;
     bool is_found = posted->order.kind == RELAY_FIND_LAST && !refusal;
@@ -130,7 +130,7 @@ static struct broker_refusal request_start(struct posted_order *posted, bool is_
     return (struct broker_refusal){0};
 }
 
-static void order_arrive(struct rt_task *task) {
+static void on_order_arrived(struct rt_task *task) {
     struct posted_order *posted = rt_container_of(task, struct posted_order, task);
     struct relay_consumer *self = posted->consumer;
     const struct broker_relay_order *order = &posted->order;
@@ -139,7 +139,7 @@ static void order_arrive(struct rt_task *task) {
         order->kind == RELAY_FIND_LAST) {
         const struct broker_refusal refusal = request_start(posted, is_ready);
         if (!refusal.why) return;
-        on_answered(&posted->last.request, &refusal);
+        on_reply(&posted->last.request, &refusal);
     } else if (is_ready && order->kind == RELAY_ADD_CREDITS) {
         service_consumer_add_credits(self->consumer, (uint32_t)order->number);
     } else if (is_ready && order->kind == RELAY_REDELIVER) {
@@ -173,8 +173,8 @@ void broker_relay_send_order(struct broker_relay *relay, const struct broker_rel
     posted->consumer = (struct relay_consumer *)relay;
     posted->order = *order;
     posted->order.ids = posted->ids;
-    posted->last.request = (struct service_request){on_answered, on_request_released};
-    rt_task_init(&posted->task, order_arrive, "service.relay_order");
+    posted->last.request = (struct service_request){on_reply, on_request_released};
+    rt_task_init(&posted->task, on_order_arrived, "service.relay_order");
     rt_post(relay->far->loop, &posted->task);
 }
 

@@ -59,7 +59,7 @@ static void publish_submit(struct relay_producer *self, struct publish *publish)
         broker_relay_event_set_refusal(&publish->event, err == RT_EPROTO ? &malformed : &refusal);
 }
 
-static bool holds_back(const struct relay_producer *self) {
+static bool must_hold_back(const struct relay_producer *self) {
     if (!self->producer || !service_producer_is_ready(self->producer)) return false;
     return rt_timer_is_armed(&self->throttle) || self->under_way_bytes >= WINDOW_BYTES;
 }
@@ -74,7 +74,7 @@ static void publishes_advance(struct relay_producer *self) {
             publish_return(publish);
         }
         publish = publish_first(&self->held);
-        if (!publish || holds_back(self)) break;
+        if (!publish || must_hold_back(self)) break;
         rt_list_remove(&publish->link);
         publish_submit(self, publish);
     }
@@ -83,7 +83,7 @@ static void publishes_advance(struct relay_producer *self) {
     self->closed = NULL;
 }
 
-static void publish_arrive(struct rt_task *task) {
+static void on_publish_arrived(struct rt_task *task) {
     struct publish *publish = rt_container_of(task, struct publish, event.task);
     struct relay_producer *self = (struct relay_producer *)publish->event.relay;
     if (self->relay.is_attached && publish->entry.slab) {
@@ -105,7 +105,7 @@ void broker_relay_publish(struct broker_relay *relay, struct rt_slice entry, uin
         .sequence = sequence, .highest = highest, .position = {-1, -1}, .index = -1};
     publish->entry = rt_slice_hold(entry);
     publish->bytes = entry.size + sizeof(*publish);
-    rt_task_init(&publish->event.task, publish_arrive, "service.relay_publish");
+    rt_task_init(&publish->event.task, on_publish_arrived, "service.relay_publish");
     rt_post(relay->far->loop, &publish->event.task);
 }
 
@@ -155,7 +155,7 @@ static void on_throttled(void *context, uint64_t wait_ns) {
     broker_relay_event_post(event);
 }
 
-static void throttle_end(struct rt_timer *timer) {
+static void throttle_fire(struct rt_timer *timer) {
     publishes_advance(rt_container_of(timer, struct relay_producer, throttle));
 }
 
@@ -169,7 +169,7 @@ static void on_released(void *context) {
 
 static void producer_attach(struct broker_relay *relay) {
     struct relay_producer *self = (struct relay_producer *)relay;
-    rt_timer_init(&self->throttle, relay->far->loop, throttle_end, "service.relay_throttle");
+    rt_timer_init(&self->throttle, relay->far->loop, throttle_fire, "service.relay_throttle");
     self->producer = service_producer_attach(relay->far, &self->options);
 }
 

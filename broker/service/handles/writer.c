@@ -35,7 +35,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     writer->owner->opened(writer->owner, &converted);
 }
 
-static void on_room(struct client_producer_owner *owner) {
+static void on_capacity(struct client_producer_owner *owner) {
     struct broker_writer *writer = writer_of(owner);
     if (writer->owner->has_room) writer->owner->has_room(writer->owner);
 }
@@ -98,8 +98,8 @@ static struct client_producer_options options_convert(const struct broker_writer
 }
 
 // docs/protocols/pulsar-wire-behaviour.md, 7.1, has the properties.
-static void property_add(struct client_producer_options *options, const char *name,
-                         struct rt_arena *arena) {
+static void true_property_add(struct client_producer_options *options, const char *name,
+                              struct rt_arena *arena) {
     size_t count = options->properties_count++;
     struct proto_pulsar_property *all = rt_arena_zero(arena, count + 1, sizeof(*all));
     for (size_t i = 0; i < count; i++) all[i] = options->properties[i];
@@ -122,11 +122,13 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
     writer->owner = owner;
     writer->lifetime.refused = on_refused;
     writer->lifetime.destroy = writer_free;
-    writer->producer_owner = (struct client_producer_owner){
-        .opened = on_opened, .has_room = on_room, .ended = on_ended, .interrupted = on_interrupted};
-    if (options->needs_index) property_add(&converted, "geminga.receiptIndex", &arena);
-    if (options->needs_offsets) property_add(&converted, BROKER_OFFSET_RECEIPTS, &arena);
-    if (options->expects_topic) property_add(&converted, REPLICATION_EXPECTS_TOPIC, &arena);
+    writer->producer_owner = (struct client_producer_owner){.opened = on_opened,
+                                                            .has_room = on_capacity,
+                                                            .ended = on_ended,
+                                                            .interrupted = on_interrupted};
+    if (options->needs_index) true_property_add(&converted, "geminga.receiptIndex", &arena);
+    if (options->needs_offsets) true_property_add(&converted, BROKER_OFFSET_RECEIPTS, &arena);
+    if (options->expects_topic) true_property_add(&converted, REPLICATION_EXPECTS_TOPIC, &arena);
     struct client *client = broker_handle_begin(&writer->lifetime, service, user);
     if (client)
         writer->producer = client_producer_open(client, &converted, &writer->producer_owner);

@@ -36,7 +36,7 @@ static void visit_refuse(struct visit *visit, enum broker_reason reason, const c
     visit_free(visit);
 }
 
-static void visit_answer(struct visit *visit, struct broker_hold_answer answer) {
+static void visit_reply(struct visit *visit, struct broker_hold_answer answer) {
     struct rt_buf bytes = {0};
     broker_hold_answer_encode(&answer, &bytes);
     broker_remote_answer(visit->request, NULL, rt_buf_bytes(&bytes));
@@ -46,12 +46,12 @@ static void visit_answer(struct visit *visit, struct broker_hold_answer answer) 
 
 // CREATING AND DELETING
 
-static void visit_step(struct visit *visit);
+static void visit_continue(struct visit *visit);
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "A subscription was not created");
-    visit_step(visit);
+    visit_continue(visit);
 }
 
 static void subscription_create(struct visit *visit, struct rt_bytes name, uint64_t start) {
@@ -62,7 +62,7 @@ static void subscription_create(struct visit *visit, struct rt_bytes name, uint6
 static void on_deleted(struct broker_ending *ending, rt_err err) {
     struct visit *visit = rt_container_of(ending, struct visit, ending);
     if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "A subscription was not deleted");
-    visit_step(visit);
+    visit_continue(visit);
 }
 
 static void subscription_delete(struct visit *visit, struct broker_subscription *subscription) {
@@ -107,7 +107,7 @@ static struct broker_subscription *unlisted_find(const struct visit *visit) {
 }
 
 // Starts to create a listed dependent that is missing. Returns false if all exist.
-static bool missing_create(struct visit *visit, uint64_t held_from) {
+static bool missing_dependent_create(struct visit *visit, uint64_t held_from) {
     struct rt_buf name = {0};
     bool is_missing = false;
     while (!is_missing && visit->found_dependents < visit->report.dependent_count) {
@@ -166,31 +166,32 @@ static void on_flushed(struct managed_op *op, rt_err err) {
     struct visit *visit = rt_container_of(op, struct visit, flush);
     if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "The hold was not stored");
     visit->has_flushed = true;
-    visit_step(visit);
+    visit_continue(visit);
 }
 
 static void hold_create(struct visit *visit) {
     const struct broker_hold_report *report = &visit->report;
     const struct broker_ledger_list *spans = spans_of(visit);
-    if (report->is_leaving) return visit_answer(visit, (struct broker_hold_answer){0});
+    if (report->is_leaving) return visit_reply(visit, (struct broker_hold_answer){0});
     uint64_t start = report->starts_at_position ? broker_ordinal_upto(spans, report->position)
                                                 : broker_ledger_list_last(spans);
     uint64_t ticket = broker_holds_ticket(visit->topic);
     if (report->ticket == ticket) return subscription_create(visit, report->name, start);
-    visit_answer(visit, (struct broker_hold_answer){.position = broker_position_of(spans, start),
-                                                    .ticket = ticket});
+    visit_reply(visit, (struct broker_hold_answer){.position = broker_position_of(spans, start),
+                                                   .ticket = ticket});
 }
 
 // Dependents are created before the report counts, so the hold cannot pass entries that they need.
-static void visit_step(struct visit *visit) {
+static void visit_continue(struct visit *visit) {
     const struct broker_hold_report *report = &visit->report;
     if (visit->topic->state != BROKER_TOPIC_READY)
         return visit_refuse(visit, BROKER_REASON_NOT_READY, "The topic is being closed");
     struct broker_subscription *own = broker_topic_subscription(visit->topic, report->name);
     if (!own) return hold_create(visit);
-    struct broker_hold *hold = broker_hold_of(own, report->holders);
+    struct broker_hold *hold = broker_hold_ensure(own, report->holders);
     hold->is_over &= report->is_leaving && !report->delays_end;
-    if (!hold->is_over && missing_create(visit, broker_subscription_acks(own)->done)) return;
+    if (!hold->is_over && missing_dependent_create(visit, broker_subscription_acks(own)->done))
+        return;
     hold_move(visit, own, hold);
     // Stores the cursor before the deletion: holders forget their positions once it has begun, and
     // a crash may undo it.
@@ -203,33 +204,33 @@ static void visit_step(struct visit *visit) {
         .exists = true,
         .is_next_silent = !hold->holders[(report->holder + 1) % hold->count].has_reported,
         .position = broker_position_of(spans_of(visit), broker_subscription_acks(own)->done)};
-    visit_answer(visit, answer);
+    visit_reply(visit, answer);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
-    if (err == RT_ENOTFOUND) return visit_answer(visit, (struct broker_hold_answer){0});
+    if (err == RT_ENOTFOUND) return visit_reply(visit, (struct broker_hold_answer){0});
     if (err) return visit_refuse(visit, broker_reason_of(err), wait->why);
     visit->topic = wait->topic;
     broker_topic_hold(visit->topic);
     if (visit->report.is_leaving) broker_holds_end_ticket(visit->topic);
-    visit_step(visit);
+    visit_continue(visit);
 }
 
 // A partition is created if its partitioned topic counts it, and never without one.
-static void report_run(struct broker_remote_request *request) {
+static void report_serve(struct broker_remote_request *request) {
     struct visit *visit = RT_NEW(struct visit);
     visit->request = request;
     if (!broker_hold_report_decode(request->bytes, &visit->arena, &visit->report) ||
         !request->topic->is_persistent || broker_topic_is_internal(request->topic))
         return visit_refuse(visit, BROKER_REASON_NOT_ALLOWED, "The topic cannot have this hold");
-    visit->wait =
-        (struct broker_wait){.done = on_topic, .is_explicit = true, .is_of_replicator = true};
+    visit->wait = (struct broker_wait){
+        .done = on_topic_loaded, .is_explicit = true, .is_of_replicator = true};
     broker_topic_get(request->service->topics, request->topic, &visit->wait,
                      request->topic->partition >= 0 && !visit->report.is_leaving);
 }
 
 void broker_holds_serve(struct broker_service *service) {
-    broker_remote_handler_add(
-        service, &(struct broker_remote_handler){.name = BROKER_HOLDS_HANDLER, .run = report_run});
+    broker_remote_handler_add(service, &(struct broker_remote_handler){.name = BROKER_HOLDS_HANDLER,
+                                                                       .run = report_serve});
 }

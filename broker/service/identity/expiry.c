@@ -20,7 +20,7 @@ static void expiry_arm(struct broker_expiry *expiry) {
     rt_timer_after(&expiry->timer, wait_ns);
 }
 
-static void expiry_check(struct rt_timer *timer) {
+static void expiry_fire(struct rt_timer *timer) {
     struct broker_expiry *expiry = rt_container_of(timer, struct broker_expiry, timer);
     expiry_arm(expiry);
     if (expiry->is_revoked || broker_auth_now_s(expiry->auth) >= expiry->expires_s)
@@ -30,7 +30,7 @@ static void expiry_check(struct rt_timer *timer) {
 void broker_expiry_init(struct broker_expiry *expiry, struct rt_loop *loop,
                         const struct broker_auth *auth, broker_expired_fn *expired) {
     *expiry = (struct broker_expiry){.auth = auth, .expired = expired};
-    rt_timer_init(&expiry->timer, loop, expiry_check, "broker.expiry");
+    rt_timer_init(&expiry->timer, loop, expiry_fire, "broker.expiry");
 }
 
 void broker_expiry_set(struct broker_expiry *expiry, uint64_t expires_s, bool is_prompt) {

@@ -13,9 +13,9 @@ rt_err broker_permission_decide_further(const struct broker_permission *permissi
 // See broker/auth/copies.h. The result holds until broker_rules_generation changes.
 bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
                               struct rt_bytes target);
-// For AMQP's dead letters; see broker_origin_note. True holds until the generation changes. After
+// For AMQP's dead letters; see broker_origin_record. True holds until the generation changes. After
 // false, the caller waits with broker_origins_await.
-bool broker_letter_origin_note(const struct broker_service *service, struct rt_bytes source,
-                               struct rt_bytes target);
+bool broker_letter_origin_record(const struct broker_service *service, struct rt_bytes source,
+                                 struct rt_bytes target);
 
 #endif

@@ -98,7 +98,7 @@ static void entry_revoke(const struct broker_grant_entry *entry) {
         principal->lost(principal, BROKER_ACCESS_REVOKED, grant);
 }
 
-static void sweep_ask(struct broker_rule_changes *changes, uint64_t delay_ms) {
+static void sweep_schedule(struct broker_rule_changes *changes, uint64_t delay_ms) {
     const uint64_t now_ns = rt_loop_now(changes->service->loop);
     const uint64_t rest_ns = changes->rested_ns > now_ns ? changes->rested_ns - now_ns : 0;
     if (!rt_timer_is_armed(&changes->sweep))
@@ -113,7 +113,7 @@ static void on_source_checked(struct broker_permission *permission, rt_err err) 
     if (err == RT_EACCESS) return entry_revoke(entry);
     if (!err || err == RT_ENOTFOUND) return;
     entry->needs_source_check = true;
-    sweep_ask(service->rule_changes, SWEEP_DELAY_MS);
+    sweep_schedule(service->rule_changes, SWEEP_DELAY_MS);
 }
 
 // Starts a permission check if one is needed, since only that finds out whether the topic is a
@@ -122,7 +122,7 @@ static bool source_check(struct broker_grant_entry *entry) {
     struct broker_name name;
     const struct broker_tables *tables = broker_auth_tables(entry->principal->service->auth);
     entry->needs_source_check = false;
-    if (!entry->topic.size || !broker_tables_space(tables, BROKER_TABLE_RULES, 0).size)
+    if (!entry->topic.size || !broker_tables_namespace_at(tables, BROKER_TABLE_RULES, 0).size)
         return false;
     const struct broker_access access = access_of(entry, &name);
     broker_permission_abandon(&entry->source);
@@ -131,14 +131,14 @@ static bool source_check(struct broker_grant_entry *entry) {
     return true;
 }
 
-static bool is_noted(const struct change_set *set, struct rt_bytes name) {
+static bool is_in_change_set(const struct change_set *set, struct rt_bytes name) {
     return json_object_getn(set->names, (const char *)name.data, name.size) != NULL;
 }
 
 static bool has_changed(const struct change_set *set, const char *role, const char *list) {
-    if (role && is_noted(set, rt_bytes_of(role))) return true;
+    if (role && is_in_change_set(set, rt_bytes_of(role))) return true;
     for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
-        if (is_noted(set, item)) return true;
+        if (is_in_change_set(set, item)) return true;
     }
     return false;
 }
@@ -163,7 +163,7 @@ static bool is_affected(const struct broker_grant_entry *entry, const struct cha
 // Checks the grants that the changes affect, or with NULL all. A callback may end any other grant,
 // so the revoked ones wait in a list of their own.
 static void grants_check(struct broker_grant_watch *watch, struct change_set *set) {
-    const bool concerns_all = !set || set->concerns_all || is_noted(set, tenant_of(watch));
+    const bool concerns_all = !set || set->concerns_all || is_in_change_set(set, tenant_of(watch));
     struct rt_list revoked;
     rt_list_init(&revoked);
     rt_list_each_safe (node, &watch->grants) {
@@ -195,7 +195,7 @@ static void changes_sweep(struct rt_timer *timer) {
     json_decref(set.names);
     const uint64_t rest_ns = set.grant_count * REST_NS_PER_GRANT;
     changes->rested_ns = rt_loop_now(timer->loop) + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
-    if (set.permit_count == PERMITS_MAX) sweep_ask(changes, SWEEP_DELAY_MS);
+    if (set.permit_count == PERMITS_MAX) sweep_schedule(changes, SWEEP_DELAY_MS);
 }
 
 // The namespace of a changed rule does not narrow the sweep, since a Deny also holds for shadows in
@@ -223,10 +223,10 @@ static void on_table_change(struct broker_tables_watch *watch, enum broker_table
     if (!set->names) set->names = json_object();
     if (name.size)
         json_object_setn_nocheck(set->names, (const char *)name.data, name.size, json_true());
-    sweep_ask(changes, 0);
+    sweep_schedule(changes, 0);
 }
 
-static void changes_follow(struct broker_service *service) {
+static void rule_changes_watch(struct broker_service *service) {
     struct broker_rule_changes *changes = service->rule_changes =
         RT_NEW(struct broker_rule_changes);
     changes->service = service;
@@ -280,14 +280,14 @@ static void read_end(struct broker_grant_watch *watch, rt_err err) {
 // A missing record grants nothing.
 static rt_err record_replace(const struct meta_record_op *op, rt_err err, json_t **record) {
     json_t *found = NULL;
-    if (!err) err = broker_auth_record(op->data, &found);
+    if (!err) err = broker_auth_record_parse(op->data, &found);
     if (err && err != RT_ENOTFOUND) return err;
     json_decref(*record);
     *record = found;
     return RT_OK;
 }
 
-static void on_space(struct meta_record_op *op, rt_err err) {
+static void on_namespace_read(struct meta_record_op *op, rt_err err) {
     struct broker_grant_watch *watch = rt_container_of(op, struct broker_grant_watch, op);
     read_end(watch, record_replace(op, err, &watch->space));
 }
@@ -300,11 +300,11 @@ static void record_read(struct broker_grant_watch *watch, struct rt_bytes name,
                      &watch->arena, &watch->change, done);
 }
 
-static void on_tenant(struct meta_record_op *op, rt_err err) {
+static void on_tenant_read(struct meta_record_op *op, rt_err err) {
     struct broker_grant_watch *watch = rt_container_of(op, struct broker_grant_watch, op);
     err = record_replace(op, err, &watch->tenant);
     if (err || watch->service->is_closing) return read_end(watch, err);
-    record_read(watch, rt_bytes_of(watch->name), on_space);
+    record_read(watch, rt_bytes_of(watch->name), on_namespace_read);
 }
 
 static void records_read(struct rt_timer *again) {
@@ -314,7 +314,7 @@ static void records_read(struct rt_timer *again) {
     watch->is_reading = true;
     watch->reads_again = watch->is_known = false;
     rt_arena_clear(&watch->arena);
-    record_read(watch, tenant_of(watch), on_tenant);
+    record_read(watch, tenant_of(watch), on_tenant_read);
 }
 
 // Also called when the session ends: changes may have been missed.
@@ -349,13 +349,13 @@ static void on_service_close(struct broker_service_hook *hook) {
         watch_free(watch);
 }
 
-static struct broker_grant_watch *watch_of(struct broker_service *service,
-                                           const struct broker_access *access) {
+static struct broker_grant_watch *watch_get_or_add(struct broker_service *service,
+                                                   const struct broker_access *access) {
     const struct rt_bytes name = broker_access_space(access);
     struct broker_grant_watch *watch = NULL;
     HASH_FIND(hh, service->grant_watches, name.data, name.size, watch);
     if (watch) return watch;
-    if (!service->grant_watches) changes_follow(service);
+    if (!service->grant_watches) rule_changes_watch(service);
     watch = rt_alloc_zero(1, sizeof(*watch) + name.size + 1);
     watch->service = service;
     watch->change.fired = on_change;
@@ -400,7 +400,7 @@ void broker_grant_watch(struct broker_grant *grant, struct broker_principal *pri
     broker_grant_end(grant);
     broker_principal_use_tenant(principal, broker_tenant_of(broker_access_space(access)));
     if (broker_principal_needs_no_grants(principal) || principal->service->is_closing) return;
-    struct broker_grant_watch *watch = watch_of(principal->service, access);
+    struct broker_grant_watch *watch = watch_get_or_add(principal->service, access);
     struct broker_grant_entry *entry = entry_new(access);
     entry->grant = grant;
     entry->principal = principal;

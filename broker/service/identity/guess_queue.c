@@ -60,7 +60,7 @@ static uint64_t commonest_key(struct line *line) {
 }
 
 // Lets the next waiting logins be judged. Returns whether one of them may have been a wrong guess.
-static bool turns_give(struct line *line) {
+static bool turns_grant(struct line *line) {
     const uint64_t key = commonest_key(line);
     bool is_guess = false;
     for (struct rt_list *link = line->waiting.next, *next; key && link != &line->waiting;
@@ -88,7 +88,7 @@ static void line_serve(struct rt_timer *timer) {
     struct line *line = rt_container_of(timer, struct line, timer);
     struct guess_queue *queue = line->queue;
     const uint64_t now_ns = rt_loop_now(queue->loop);
-    if (!turns_give(line)) return line_free(line);
+    if (!turns_grant(line)) return line_free(line);
     while (!rt_list_is_empty(&line->waiting) &&
            now_ns - turn_of(line->waiting.next)->began_ns > WAIT_MAX_S * RT_NS_PER_S) {
         if (rt_log_allows(&queue->log_limit, "auth"))
@@ -100,7 +100,7 @@ static void line_serve(struct rt_timer *timer) {
     rt_timer_after(timer, queue->pause_ns);
 }
 
-static struct line *line_of(struct guess_queue *queue, uint64_t pair_key) {
+static struct line *line_get_or_add(struct guess_queue *queue, uint64_t pair_key) {
     struct rt_list *slot = &queue->lines[pair_key % SLOTS];
     rt_list_each (link, slot) {
         struct line *known = rt_container_of(link, struct line, link);
@@ -118,7 +118,7 @@ static struct line *line_of(struct guess_queue *queue, uint64_t pair_key) {
 
 void guess_queue_add(struct guess_queue *queue, struct guess_turn *turn) {
     turn->began_ns = rt_loop_now(queue->loop);
-    rt_list_push_back(&line_of(queue, turn->pair_key)->waiting, &turn->link);
+    rt_list_push_back(&line_get_or_add(queue, turn->pair_key)->waiting, &turn->link);
 }
 
 void guess_queue_remove(struct guess_turn *turn) {

@@ -16,7 +16,7 @@ static bool scheme_skip(const char **header, const char *scheme) {
 }
 
 // Returns nothing if the text is not Base64.
-static struct rt_bytes decoded(const char *text, struct rt_arena *arena) {
+static struct rt_bytes base64_decode(const char *text, struct rt_arena *arena) {
     struct rt_buf buffer = {0};
     if (rt_base64_decode(rt_bytes_of(text), &buffer)) rt_buf_clear(&buffer);
     struct rt_bytes bytes = rt_arena_copy(arena, rt_buf_bytes(&buffer));
@@ -35,7 +35,7 @@ struct broker_login broker_login_of_http(struct rt_http_request *request, bool i
         login.data = rt_bytes_of(token ? token : header);
     } else if (header && scheme_skip(&header, "basic ")) {
         login.method = RT_BYTES_LITERAL("basic");
-        login.data = decoded(header, rt_http_arena(request));
+        login.data = base64_decode(header, rt_http_arena(request));
     } else if (header) {
         login.method = RT_BYTES_LITERAL("of this header");
     }

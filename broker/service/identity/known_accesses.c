@@ -105,8 +105,9 @@ struct broker_access broker_consumed_topic_access(const struct broker_name *topi
     return access;
 }
 
-struct broker_access broker_space_access(const char *space, enum broker_resource resource,
-                                         struct rt_bytes name, enum broker_operation operation) {
+struct broker_access broker_namespace_access(const char *space, enum broker_resource resource,
+                                             struct rt_bytes name,
+                                             enum broker_operation operation) {
     return (struct broker_access){
         .action = broker_action_of(resource, operation),
         .space = rt_bytes_of(space),

@@ -32,7 +32,7 @@ struct broker_access broker_consumed_topic_access(const struct broker_name *topi
                                                   struct rt_bytes group,
                                                   enum broker_operation operation);
 // For a group, a transactional id or the cluster. A grant on any topic of `space` is enough.
-struct broker_access broker_space_access(const char *space, enum broker_resource resource,
-                                         struct rt_bytes name, enum broker_operation operation);
+struct broker_access broker_namespace_access(const char *space, enum broker_resource resource,
+                                             struct rt_bytes name, enum broker_operation operation);
 
 #endif

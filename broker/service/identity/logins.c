@@ -141,7 +141,7 @@ static rt_err proof_begin(struct proof *proof) {
 }
 
 // The role of a proxy may only act for another role.
-static rt_err role_judge(const struct proof *proof, rt_err err) {
+static rt_err role_check(const struct proof *proof, rt_err err) {
     const struct broker_login *login = proof->login;
     const char *role = err ? NULL : proof->identity->role;
     if (!role) return err;
@@ -162,7 +162,7 @@ static const char *mechanism_of(const struct proof *proof) {
 }
 
 static rt_err proof_end(const struct proof *proof, rt_err proof_err) {
-    const rt_err err = role_judge(proof, proof_err);
+    const rt_err err = role_check(proof, proof_err);
     if (err != RT_EACCESS || !proof->why) return err;
     const char *user = proof_err ? NULL : proof->identity->role;
     if (proof->known.has_user) user = rt_arena_text(proof->arena, proof->password.user);
@@ -275,13 +275,14 @@ static void turn_await(struct broker_login_check *check, bool is_right) {
     guess_queue_add(logins->guesses, &check->turn);
 }
 
-static void password_run(struct broker_login_check *check) {
+static void password_verify(struct broker_login_check *check) {
     struct proof *proof = &check->proof;
     struct password_queue *queue = proof->logins->passwords;
     rt_err err = check->login.proven_password_id ? RT_OK : RT_EACCESS;
     if (check->login.scram) {
         proof->known.id = check->login.proven_password_id;
-        if (!check->is_noted) err = password_queue_note(queue, &proof->password, proof->known.id);
+        if (!check->is_noted)
+            err = password_queue_record_proof(queue, &proof->password, proof->known.id);
         check->is_noted = err != RT_EAGAIN;
     } else {
         err = password_queue_recall(queue, &proof->password);
@@ -297,7 +298,7 @@ static void password_run(struct broker_login_check *check) {
     password_queue_add(queue, &proof->password);
 }
 
-static void check_run(struct broker_login_check *check) {
+static void check_continue(struct broker_login_check *check) {
     struct proof *proof = &check->proof;
     if (check->has_missed_turn)
         return check_end(check, rt_why_set(&check->why, RT_EBUSY,
@@ -305,14 +306,14 @@ static void check_run(struct broker_login_check *check) {
                                            "user; try again later"));
     rt_err err = proof_begin(proof);
     if (err != RT_EAGAIN) return check_end(check, err);
-    if (proof->is_by_password) return password_run(check);
+    if (proof->is_by_password) return password_verify(check);
     broker_auth_await_keys(proof->logins->auth, &check->keys, proof->token, on_keys);
 }
 
-static void turn_run(struct rt_timer *timer) {
+static void checks_fire(struct rt_timer *timer) {
     struct broker_logins *logins = rt_container_of(timer, struct broker_logins, turn);
     for (unsigned i = 0; i < CHECKS_A_TURN && !rt_list_is_empty(&logins->fresh); i++)
-        check_run(
+        check_continue(
             rt_container_of(rt_list_pop_front(&logins->fresh), struct broker_login_check, link));
     if (!rt_list_is_empty(&logins->fresh)) rt_timer_after(timer, 0);
 }
@@ -366,7 +367,7 @@ struct broker_logins *broker_logins_open(struct rt_loop *loop, const struct brok
     logins->loop = loop;
     logins->auth = auth;
     rt_list_init(&logins->fresh);
-    rt_timer_init(&logins->turn, loop, turn_run, "broker.logins");
+    rt_timer_init(&logins->turn, loop, checks_fire, "broker.logins");
     return logins;
 }
 

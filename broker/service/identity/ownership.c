@@ -42,13 +42,13 @@ struct holding {
     uint64_t mean_ms;  // of their first uses
 };
 
-static struct holding holding_of(const struct broker_table *table, struct rt_bytes key,
-                                 struct rt_bytes role) {
+static struct holding role_usage_of(const struct broker_table *table, struct rt_bytes key,
+                                    struct rt_bytes role) {
     const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_OWNERS, key);
     const struct broker_entry *entry;
     uint64_t sum_ms = 0;
     size_t bytes = 0, bucket_bytes = 0, count = 0;
-    for (size_t i = 0; !broker_table_neighbour(table, bucket, i, &entry); i++) {
+    for (size_t i = 0; !broker_table_bucket_entry(table, bucket, i, &entry); i++) {
         const struct broker_name_owner *owner = entry->value;
         const size_t size = broker_owner_claim_bytes(entry->key, owner->role);
         bucket_bytes += size;
@@ -60,31 +60,31 @@ static struct holding holding_of(const struct broker_table *table, struct rt_byt
     return (struct holding){bytes, bucket_bytes, count ? sum_ms / count : 0};
 }
 
-static bool has_room(const struct holding *holding, size_t more_bytes) {
+static bool has_capacity(const struct holding *holding, size_t more_bytes) {
     return holding->bucket_bytes + 4 * (holding->bytes + more_bytes) <= BROKER_OWNERS_BUCKET_BYTES;
 }
 
 // Returns whether an idle name is released to free capacity before its role is refused a new one.
 // Some applications take a new transactional id for each checkpoint, and it stays for days.
-static bool makes_room(const struct broker_table *table, const struct broker_entry *entry,
-                       uint64_t idle_since_ms, uint64_t now_ms) {
+static bool should_evict(const struct broker_table *table, const struct broker_entry *entry,
+                         uint64_t idle_since_ms, uint64_t now_ms) {
     const struct broker_name_owner *owner = entry->value;
     if (!idle_since_ms || 2 * idle_since_ms >= owner->ms + now_ms) return false;
-    const struct holding holding = holding_of(table, entry->key, owner->role);
-    return !has_room(&holding, holding.bytes) && owner->ms <= holding.mean_ms;
+    const struct holding holding = role_usage_of(table, entry->key, owner->role);
+    return !has_capacity(&holding, holding.bytes) && owner->ms <= holding.mean_ms;
 }
 
 // ON THE FIRST LOOP
 
 // Checks that the role has capacity for the name. An unreadable table is ignored here, since the
 // edit reports it.
-static rt_err room_check(const struct errand *self, struct rt_why *why) {
+static rt_err capacity_check(const struct errand *self, struct rt_why *why) {
     const struct rt_bytes key = self->edit.items->key, role = rt_bytes_of(self->role);
     const struct broker_table *table = NULL;
     RT_IGNORE(broker_tables_get(broker_auth_tables(self->service->auth), BROKER_TABLE_OWNERS,
                                 self->edit.space, &table));
-    const struct holding holding = holding_of(table, key, role);
-    if (has_room(&holding, broker_owner_claim_bytes(key, role))) return RT_OK;
+    const struct holding holding = role_usage_of(table, key, role);
+    if (has_capacity(&holding, broker_owner_claim_bytes(key, role))) return RT_OK;
     return rt_why_set(why, RT_ETOOBIG, "The role owns too many names that are still in use");
 }
 
@@ -102,32 +102,32 @@ static rt_err owner_merge(struct broker_table_edit *edit, size_t item, json_t **
     }
     if (role)
         return strcmp(role, self->role) ? rt_why_set(why, RT_EAGAIN, "It has an owner") : RT_OK;
-    const rt_err err = room_check(self, why);
+    const rt_err err = capacity_check(self, why);
     if (!err) broker_owner_claim_set(value, cluster, self->role, wall_ms(self->service));
     return err;
 }
 
-static void errand_add(struct errand *self, struct rt_bytes key) {
+static void edit_add_key(struct errand *self, struct rt_bytes key) {
     self->edit.items[self->edit.count++].key = rt_arena_copy(&self->arena, key);
 }
 
-static void errand_end(struct rt_task *task);
+static void edit_end(struct rt_task *task);
 
 static void on_edited(struct broker_table_edit *edit, rt_err err) {
     struct errand *self = rt_container_of(edit, struct errand, edit);
     self->err = err ? err : edit->items->err;
-    rt_task_init(&self->task, errand_end, "owners.end");
+    rt_task_init(&self->task, edit_end, "owners.end");
     rt_post(self->service->loop, &self->task);
 }
 
-static void errand_run(struct rt_task *task) {
+static void edit_begin(struct rt_task *task) {
     struct errand *self = rt_container_of(task, struct errand, task);
     broker_table_edit_start(&self->edit, broker_auth_tables(self->service->auth));
 }
 
 // ERRANDS
 
-static void errand_end(struct rt_task *task) {
+static void edit_end(struct rt_task *task) {
     struct errand *self = rt_container_of(task, struct errand, task);
     struct broker_service *service = self->service;
     if (self->role && self->err && self->err != RT_EAGAIN &&
@@ -144,8 +144,8 @@ static void errand_end(struct rt_task *task) {
     broker_service_unref(service);
 }
 
-static struct errand *errand_new(struct broker_service *service, struct rt_bytes space,
-                                 size_t capacity) {
+static struct errand *edit_new(struct broker_service *service, struct rt_bytes space,
+                               size_t capacity) {
     struct errand *self = RT_NEW(struct errand);
     self->service = service;
     self->edit = (struct broker_table_edit){
@@ -158,16 +158,17 @@ static struct errand *errand_new(struct broker_service *service, struct rt_bytes
     return self;
 }
 
-static void errand_start(struct errand *self) {
+static void edit_post(struct errand *self) {
     broker_service_ref(self->service);
-    rt_task_init(&self->task, errand_run, "owners.edit");
+    rt_task_init(&self->task, edit_begin, "owners.edit");
     rt_post(rt_machine_loop(rt_loop_machine(self->service->loop), 0), &self->task);
 }
 
-static struct errand *errand_for(struct broker_service *service, const struct broker_owned *owned) {
+static struct errand *edit_new_for_name(struct broker_service *service,
+                                        const struct broker_owned *owned) {
     uint8_t room[BROKER_OWNED_KEY_MAX];
-    struct errand *self = errand_new(service, owned->space, 1);
-    errand_add(self, broker_owned_key(owned, room));
+    struct errand *self = edit_new(service, owned->space, 1);
+    edit_add_key(self, broker_owned_key(owned, room));
     return self;
 }
 
@@ -208,13 +209,13 @@ bool broker_owner_claim(const struct broker_permission *permission,
     if (decision.err || (!joins && decision.ground != BROKER_BY_GRANT) ||
         !broker_owned_of(&access_request, &owned))
         return false;
-    struct errand *self = errand_for(principal->service, &owned);
+    struct errand *self = edit_new_for_name(principal->service, &owned);
     self->role = rt_arena_text(&self->arena, decision.role);
     self->needs_ownership = decision.ground == BROKER_BY_GRANT ||
                             (decision.ground == BROKER_BY_RULE && access_request.topic);
     self->done = done;
     self->context = context;
-    errand_start(self);
+    edit_post(self);
     return true;
 }
 
@@ -227,9 +228,9 @@ void broker_owner_release(struct broker_service *service, enum broker_owned_kind
     if (broker_owner_find(broker_auth_tables(service->auth), &owned, &owner) ||
         !broker_owner_claim_of(owner, broker_service_cluster(service)) || !can_store(service))
         return;
-    struct errand *self = errand_for(service, &owned);
+    struct errand *self = edit_new_for_name(service, &owned);
     self->ms = owner->ms;
-    errand_start(self);
+    edit_post(self);
 }
 
 // Returns how many entries it has looked at. At the end of the table it forgets its key.
@@ -251,30 +252,30 @@ static size_t table_sweep(struct broker_owner_sweep *sweep, struct broker_servic
         const enum broker_name_state state =
             sweep->state_of(sweep->context, space, rt_bytes_skip(key, 1), &idle_since_ms);
         const bool keeps =
-            state == BROKER_NAME_LIVES && !makes_room(table, entry, idle_since_ms, now_ms);
+            state == BROKER_NAME_LIVES && !should_evict(table, entry, idle_since_ms, now_ms);
         const bool is_kept = own && own->ms == owner->ms && rt_bytes_equal(own->role, owner->role);
         const bool is_young = state == BROKER_NAME_HAS_ENDED && owner->ms > until_ms;
         if (state == BROKER_NAME_ELSEWHERE || (keeps ? is_kept : !own || is_young)) continue;
         if (!errands[keeps])
-            errands[keeps] = errand_new(service, rt_bytes_of(space), count_max - count);
+            errands[keeps] = edit_new(service, rt_bytes_of(space), count_max - count);
         errands[keeps]->keeps = keeps;
         if (errands[keeps]->ms < owner->ms) errands[keeps]->ms = owner->ms;
-        errand_add(errands[keeps], key);
+        edit_add_key(errands[keeps], key);
     }
     sweep->key_size = count == count_max && key.size <= sizeof(sweep->key) ? key.size : 0;
     memmove(sweep->key, key.data, sweep->key_size);
     for (size_t i = 0; i < 2; i++) {
-        if (errands[i]) errand_start(errands[i]);
+        if (errands[i]) edit_post(errands[i]);
     }
     return count;
 }
 
-void broker_owner_sweep_step(struct broker_owner_sweep *sweep, struct broker_service *service) {
+void broker_owner_sweep_continue(struct broker_owner_sweep *sweep, struct broker_service *service) {
     const struct broker_tables *tables = broker_auth_tables(service->auth);
     struct rt_arena arena = {0};
     for (size_t seen = 0; seen < STEP_OWNERS_MAX && can_store(service); seen++) {
         const struct rt_bytes space =
-            broker_tables_space(tables, BROKER_TABLE_OWNERS, sweep->space_number);
+            broker_tables_namespace_at(tables, BROKER_TABLE_OWNERS, sweep->space_number);
         const struct broker_table *table = NULL;
         if (!space.size) {
             sweep->space_number = sweep->key_size = 0;

@@ -64,6 +64,6 @@ struct broker_owner_sweep {
 // for their owners the names that live here and that only other clusters have claimed. A role that
 // has used half of its capacity also loses its older names that are idle for longer than they were
 // in use.
-void broker_owner_sweep_step(struct broker_owner_sweep *sweep, struct broker_service *service);
+void broker_owner_sweep_continue(struct broker_owner_sweep *sweep, struct broker_service *service);
 
 #endif

@@ -58,7 +58,7 @@ static void digest_extend(uint8_t digest[RT_SHA256_SIZE], struct rt_bytes more) 
 }
 
 // Leaves the digest of host and user in the check.
-static void keys_make(const struct password_queue *queue, struct password_check *check) {
+static void keys_derive(const struct password_queue *queue, struct password_check *check) {
     const struct rt_bytes secret = RT_BYTES(queue->key, sizeof(queue->key));
     const char *peer = check->peer ? check->peer : "", *port = strrchr(peer, ':');
     rt_hmac_sha256_of(secret, check->user, check->digest);
@@ -105,8 +105,8 @@ static uint64_t pair_slot(const struct password_check *check) {
     return check->pair_key % TALLIES;
 }
 
-static void guess_judge(const struct password_queue *queue, struct password_check *check,
-                        bool is_remembered) {
+static void guess_classify(const struct password_queue *queue, struct password_check *check,
+                           bool is_remembered) {
     check->needs_turn = misses_too_often(queue, queue->pairs, pair_slot(check));
     check->is_guess = !is_remembered && misses_too_often(queue, queue->hosts, check->host_key);
 }
@@ -119,8 +119,8 @@ static rt_err result_find(const struct password_queue *queue, const struct passw
     return memcmp(queue->wrong[slot], check->digest, RT_SHA256_SIZE) == 0 ? RT_EACCESS : RT_EAGAIN;
 }
 
-static void result_keep(struct password_queue *queue, const struct password_check *check,
-                        rt_err err) {
+static void result_remember(struct password_queue *queue, const struct password_check *check,
+                            rt_err err) {
     memcpy((err ? queue->wrong : queue->right)[number_of(check->digest) % SLOTS], check->digest,
            RT_SHA256_SIZE);
     if (!err) return;
@@ -133,28 +133,28 @@ static void result_keep(struct password_queue *queue, const struct password_chec
 // A password that is not cached counts as a miss for its user at once, since a client that knows
 // that the right one is cached need not wait for the hash.
 rt_err password_queue_recall(struct password_queue *queue, struct password_check *check) {
-    keys_make(queue, check);
+    keys_derive(queue, check);
     digest_extend(check->digest, check->hash);
     digest_extend(check->digest, check->password);
     const rt_err err = result_find(queue, check);
     check->password_key = number_of(check->digest);
     if (err == RT_EAGAIN) miss_count(queue, queue->pairs, pair_slot(check), check->password_key);
-    guess_judge(queue, check, !err);
+    guess_classify(queue, check, !err);
     check->needs_turn &= err != RT_EACCESS;  // That password has been judged before.
     return err;
 }
 
-rt_err password_queue_note(struct password_queue *queue, struct password_check *check,
-                           uint64_t proven_id) {
-    keys_make(queue, check);
+rt_err password_queue_record_proof(struct password_queue *queue, struct password_check *check,
+                                   uint64_t proven_id) {
+    keys_derive(queue, check);
     const uint64_t miss = rt_random_u64(rt_loop_random(queue->loop));
     digest_extend(check->digest, RT_BYTES(&proven_id, sizeof(proven_id)));
     const bool is_remembered = result_find(queue, check) == RT_OK;
     const bool waits = !is_remembered && password_queue_is_paused(queue, check);
     if (!proven_id) miss_count(queue, queue->pairs, pair_slot(check), miss);
     if (!proven_id && !waits) miss_count(queue, queue->hosts, check->host_key, miss);
-    if (proven_id && !waits) result_keep(queue, check, RT_OK);
-    guess_judge(queue, check, is_remembered);
+    if (proven_id && !waits) result_remember(queue, check, RT_OK);
+    guess_classify(queue, check, is_remembered);
     return waits ? RT_EAGAIN : proven_id ? RT_OK : RT_EACCESS;
 }
 
@@ -168,7 +168,7 @@ static unsigned rank_of(const struct password_queue *queue, const struct passwor
 
 // Ends the checks at the front that need no hash any more, and moves checks down that have become
 // suspect.
-static void rank_settle(struct password_queue *queue, unsigned rank) {
+static void rank_review(struct password_queue *queue, unsigned rank) {
     const uint64_t wait_max_ns = (rank ? SUSPECT_WAIT_MAX_S : WAIT_MAX_S) * RT_NS_PER_S;
     while (!rt_list_is_empty(&queue->waiting[rank])) {
         struct password_check *check =
@@ -199,7 +199,7 @@ static void last_rank_shed(struct password_queue *queue) {
 
 // Takes the oldest and the newest check in turn, so that a client does not wait for a whole burst
 // that came just before it. Returns NULL if no check waits.
-static struct password_check *next_take(struct password_queue *queue) {
+static struct password_check *next_check_pop(struct password_queue *queue) {
     queue->takes_newest = !queue->takes_newest;
     for (struct rt_list *waiting = queue->waiting; waiting < queue->waiting + RANKS; waiting++) {
         if (rt_list_is_empty(waiting)) continue;
@@ -212,7 +212,7 @@ static struct password_check *next_take(struct password_queue *queue) {
 
 // HASHING
 
-static void hash_run(struct rt_work *work) {
+static void hash_compare(struct rt_work *work) {
     struct password_queue *queue = rt_container_of(work, struct password_queue, work);
     queue->matches =
         broker_hash_matches(rt_buf_bytes(&queue->hash), rt_buf_bytes(&queue->password));
@@ -228,7 +228,7 @@ static void hash_start(struct password_queue *queue, struct password_check *chec
     rt_buf_append(&queue->password, check->password);
     if (check->hash.size) rt_buf_clear(&queue->hash);
     rt_buf_append(&queue->hash, check->hash);
-    rt_work_submit_detached(&queue->work, queue->loop, hash_run, on_hashed, "broker.password");
+    rt_work_submit_detached(&queue->work, queue->loop, hash_compare, on_hashed, "broker.password");
 }
 
 static void queue_free(struct password_queue *queue) {
@@ -244,11 +244,11 @@ static void on_hashed(struct rt_work *work) {
     const rt_err err = queue->matches && queue->hashed.hash.size ? RT_OK : RT_EACCESS;
     queue->first = NULL;
     rt_buf_fini(&queue->password);
-    result_keep(queue, &queue->hashed, err);
+    result_remember(queue, &queue->hashed, err);
     if (check) check->done(check, err);
-    for (unsigned rank = 0; rank < RANKS; rank++) rank_settle(queue, rank);
+    for (unsigned rank = 0; rank < RANKS; rank++) rank_review(queue, rank);
     last_rank_shed(queue);
-    while ((check = next_take(queue)) && password_queue_is_paused(queue, check))
+    while ((check = next_check_pop(queue)) && password_queue_is_paused(queue, check))
         check->done(check, RT_EAGAIN);
     queue->is_hashing = false;
     assert(!queue->closed || !check);

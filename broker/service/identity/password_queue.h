@@ -46,8 +46,8 @@ void password_queue_close(struct password_queue *queue, struct rt_task *closed);
 rt_err password_queue_recall(struct password_queue *queue, struct password_check *check);
 // Counts and returns a result of SCRAM, for `user` and `peer`; `proven_id` is 0 after a wrong
 // proof. Returns RT_EAGAIN if the host is paused, and must not learn the result. Sets `is_guess`.
-rt_err password_queue_note(struct password_queue *queue, struct password_check *check,
-                           uint64_t proven_id);
+rt_err password_queue_record_proof(struct password_queue *queue, struct password_check *check,
+                                   uint64_t proven_id);
 // Whether the host of a check that has passed password_queue_recall is paused.
 bool password_queue_is_paused(const struct password_queue *queue,
                               const struct password_check *check);

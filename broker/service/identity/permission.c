@@ -87,9 +87,9 @@ static void object_copy(struct broker_permission_check *check, const struct brok
     permit->space = rt_bytes_skip(text, size < text.size ? size + 1 : size);
 }
 
-static void records_ask(struct broker_permission_check *check,
-                        const struct broker_principal *principal,
-                        const struct broker_access *access) {
+static void permit_start(struct broker_permission_check *check,
+                         const struct broker_principal *principal,
+                         const struct broker_access *access) {
     struct broker_permit *permit = &check->permit;
     const char *const roles[] = {principal->role, principal->proxy};
     permit->auth = check->service->auth;
@@ -122,7 +122,7 @@ void broker_permission_check(struct broker_permission *permission,
     else if (check->service->is_closing)
         check->err = RT_ECANCELED;
     else
-        return records_ask(check, principal, access);
+        return permit_start(check, principal, access);
     rt_task_init(&check->task, on_decided, "broker.permission");
     rt_defer(check->service->loop, &check->task);
 }
@@ -215,9 +215,9 @@ bool broker_rules_permit_copy(const struct broker_service *service, struct rt_by
     return broker_copy_keeps_denials(service->auth, source, target);
 }
 
-bool broker_letter_origin_note(const struct broker_service *service, struct rt_bytes source,
-                               struct rt_bytes target) {
-    return broker_origin_note(service->auth, source, target, true);
+bool broker_letter_origin_record(const struct broker_service *service, struct rt_bytes source,
+                                 struct rt_bytes target) {
+    return broker_origin_record(service->auth, source, target, true);
 }
 
 uint64_t broker_rules_generation(const struct broker_service *service) {

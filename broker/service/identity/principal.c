@@ -151,8 +151,8 @@ static rt_err credentials_check(struct broker_login_attempt *attempt, struct bro
 
 // If the broker checks the original credentials behind a proxy, they determine the role. Otherwise
 // the checked credentials are the proxy's, and cannot be passed on.
-static rt_err identity_take(struct broker_login_attempt *attempt,
-                            const struct broker_identity *identity, struct rt_why *why) {
+static rt_err identity_apply(struct broker_login_attempt *attempt,
+                             const struct broker_identity *identity, struct rt_why *why) {
     const struct broker_login *login = &attempt->login;
     if (attempt->principal->is_known) return renewal_accept(attempt, identity, why);
     if (attempt->proxy || !identity->role || !login->original_role.size ||
@@ -189,7 +189,7 @@ static void on_checked(void *owner, rt_err err, const struct broker_identity *id
     const struct broker_login login = attempt->login;
     struct rt_why why = {{0}};
     attempt->check = NULL;
-    err = err ? rt_why_set(&why, err, "%s", refusal) : identity_take(attempt, identity, &why);
+    err = err ? rt_why_set(&why, err, "%s", refusal) : identity_apply(attempt, identity, &why);
     if (err == RT_EAGAIN) return;
     attempt_end(principal);
     login.done(principal, err, why.text);
@@ -202,7 +202,7 @@ static rt_err credentials_check(struct broker_login_attempt *attempt, struct bro
     given.allows_proxy = true;
     given.uses_known_keys = !attempt->login.done;
     rt_err err = broker_login_try(logins, &given, &attempt->arena, &identity, why);
-    if (!err) return identity_take(attempt, &identity, why);
+    if (!err) return identity_apply(attempt, &identity, why);
     if (err != RT_EAGAIN) return err;
     if (!attempt->login.done) return rt_why_set(why, RT_EBUSY, "a password cannot be checked here");
     attempt->check = broker_login_check_start(logins, &given, attempt, on_checked);

@@ -22,7 +22,7 @@ struct broker_role_share {
 
 // Decided once for a principal, so that it releases what it has charged even if superUserRoles
 // changes.
-static struct broker_role_share *share_of(struct broker_principal *principal) {
+static struct broker_role_share *share_get_or_add(struct broker_principal *principal) {
     struct broker_service *service = principal->service;
     const char *role = principal->role ? principal->role : "";
     if (principal->knows_share || !principal->is_known) return principal->share;
@@ -72,7 +72,7 @@ struct rt_account *broker_principal_account(struct broker_principal *principal) 
     return principal->account;
 }
 
-static struct rt_budget *state_of(struct broker_principal *principal) {
+static struct rt_budget *state_budget_of(struct broker_principal *principal) {
     return rt_state_budget(principal->service->loop, broker_principal_account(principal));
 }
 
@@ -86,7 +86,7 @@ void broker_principal_use_tenant(struct broker_principal *principal, struct rt_b
     if (!principal->tenant)
         principal->tenant = rt_account_get(rt_loop_machine(principal->service->loop), tenant);
     principal->account = principal->has_more_tenants ? NULL : rt_account_hold(principal->tenant);
-    rt_charge_set(&principal->state, state_of(principal), principal->state.bytes);
+    rt_charge_set(&principal->state, state_budget_of(principal), principal->state.bytes);
     if (principal->stream) rt_conn_set_account(principal->stream, principal->account);
     rt_account_drop(before);
     if (principal->account_changed) principal->account_changed(principal);
@@ -104,14 +104,14 @@ const char broker_role_memory_used_up[] =
     "(geminga.roleMemoryBytes), or its tenant's share of the broker's memory";
 
 struct broker_allowance *broker_principal_allowance(struct broker_principal *principal) {
-    return share_of(principal) ? &principal->share->allowance : NULL;
+    return share_get_or_add(principal) ? &principal->share->allowance : NULL;
 }
 
 bool broker_principal_admits(struct broker_principal *principal, size_t bytes, const char *peer) {
     const struct broker_allowance *allowance = broker_principal_allowance(principal);
     if (!allowance) return true;
     bool role_has_room = allowance->used_bytes + bytes <= allowance->max_bytes;
-    struct rt_budget *state = state_of(principal);
+    struct rt_budget *state = state_budget_of(principal);
     if (role_has_room && rt_budget_admits(state, bytes)) return true;
     rt_budget_count_refusal(state);
     if (!rt_log_allows(&principal->service->log_limit, "broker")) return false;
@@ -125,7 +125,7 @@ bool broker_principal_admits(struct broker_principal *principal, size_t bytes, c
 }
 
 void broker_principal_count_flight(struct broker_principal *principal, ptrdiff_t more) {
-    if (share_of(principal)) principal->share->allowance.used_bytes += (size_t)more;
+    if (share_get_or_add(principal)) principal->share->allowance.used_bytes += (size_t)more;
 }
 
 bool broker_principal_role_is_full(struct broker_principal *principal) {
@@ -134,8 +134,8 @@ bool broker_principal_role_is_full(struct broker_principal *principal) {
 }
 
 void broker_principal_charge(struct broker_principal *principal, size_t bytes) {
-    rt_charge_set(&principal->state, state_of(principal), principal->state.bytes + bytes);
-    if (share_of(principal)) principal->share->allowance.used_bytes += bytes;
+    rt_charge_set(&principal->state, state_budget_of(principal), principal->state.bytes + bytes);
+    if (share_get_or_add(principal)) principal->share->allowance.used_bytes += bytes;
 }
 
 void broker_principal_release(struct broker_principal *principal, size_t bytes) {
@@ -155,9 +155,9 @@ bool broker_principal_was_blocked(struct broker_principal *principal) {
 
 // TIME
 
-uint64_t broker_principal_spend(struct broker_principal *principal, uint64_t began_ns,
-                                uint64_t spent_ns) {
-    struct broker_role_share *share = share_of(principal);
+uint64_t broker_principal_charge_time(struct broker_principal *principal, uint64_t began_ns,
+                                      uint64_t spent_ns) {
+    struct broker_role_share *share = share_get_or_add(principal);
     uint64_t now_ns = rt_loop_now(principal->service->loop);
     if (!share) return 0;
     if (share->busy_until_ns < began_ns) share->busy_until_ns = began_ns;

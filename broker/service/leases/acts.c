@@ -34,14 +34,14 @@ static struct lease_act *act_of_query(struct broker_offset_query *query) {
     return rt_container_of(query, struct lease_act, query);
 }
 
-static void offsets_ask(struct lease_act *self, struct broker_offset_question question,
-                        void (*done)(struct broker_offset_query *query, rt_err err)) {
+static void offsets_query(struct lease_act *self, struct broker_offset_question question,
+                          void (*done)(struct broker_offset_query *query, rt_err err)) {
     question.reads_uncommitted = true;
     self->query = (struct broker_offset_query){.question = question, .done = done};
-    broker_offsets_ask(self->wait.topic, &self->query);
+    broker_offsets_query(self->wait.topic, &self->query);
 }
 
-static struct broker_offset_question behind(const struct lease_act *self, uint64_t ordinal) {
+static struct broker_offset_question query_behind(const struct lease_act *self, uint64_t ordinal) {
     return (struct broker_offset_question){.subject = BROKER_OFFSET_BEHIND_POSITION,
                                            .position = broker_position_of(spans_of(self), ordinal)};
 }
@@ -65,7 +65,7 @@ static void on_stored(struct managed_op *op, rt_err err) {
 
 // OTHER CLUSTERS
 
-static void group_note(struct broker_subscription *subscription) {
+static void share_group_mark(struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     int64_t start = 0;
     if (!subscription->topic->settings.replicates) return;
@@ -77,21 +77,21 @@ static void group_note(struct broker_subscription *subscription) {
 
 // LEASES
 
-static void offer_note(struct lease_act *self, const struct lease_queue *queue) {
+static void lag_update(struct lease_act *self, const struct lease_queue *queue) {
     if (!self->order.terms.is_durable) return;
-    self->lag = lease_table_offers(&queue->table) ? (int64_t)queue->table.counts[LEASE_FREE] : 0;
+    self->lag = lease_table_may_lease(&queue->table) ? (int64_t)queue->table.counts[LEASE_FREE] : 0;
 }
 
 static void on_woken(struct lease_waiter *waiter, bool is_closed) {
     struct lease_act *self = rt_container_of(waiter, struct lease_act, waiter);
     rt_timer_cancel(&self->timer);
-    if (!is_closed) offer_note(self, self->queue);
+    if (!is_closed) lag_update(self, self->queue);
     act_end(self, is_closed ? RT_ECLOSED : RT_OK);
 }
 
 static void on_wait_ended(struct rt_timer *timer) {
     struct lease_act *self = rt_container_of(timer, struct lease_act, timer);
-    if (!lease_queue_is_dry(self->queue) && !self->queue->table.counts[LEASE_FREE] &&
+    if (!lease_queue_is_drained(self->queue) && !self->queue->table.counts[LEASE_FREE] &&
         self->steps++ < STEPS_MAX)
         return rt_timer_after(timer, READ_POLL_MS * RT_NS_PER_MS);
     rt_list_remove(&self->waiter.link);
@@ -123,7 +123,7 @@ static void on_admission_stored(struct managed_op *op, rt_err err) {
     act_end(self, err);
 }
 
-static void messages_take(struct lease_act *self, struct lease_queue *queue) {
+static void messages_lease(struct lease_act *self, struct lease_queue *queue) {
     if (!queue || self->is_canceled) return self->done(self);
     const struct lease_taking taking = {self->order.holder, rt_loop_now(self->service->loop),
                                         &self->order.appetite, &self->runs, &self->batches};
@@ -142,7 +142,7 @@ static void messages_take(struct lease_act *self, struct lease_queue *queue) {
         queue->is_admission_stored = false;
     const bool stores = lends && !queue->is_admission_stored;
     lease_queue_advance(queue);
-    offer_note(self, queue);
+    lag_update(self, queue);
     if (!stores) return self->done(self);
     self->flushed_since = lease_stored_since(subscription->cursor);
     broker_topic_hold(self->wait.topic);
@@ -151,7 +151,7 @@ static void messages_take(struct lease_act *self, struct lease_queue *queue) {
 
 static void settlement_store(struct lease_act *self, struct lease_queue *queue) {
     lease_queue_advance(queue);
-    group_note(queue->consumer.subscription);
+    share_group_mark(queue->consumer.subscription);
     replication_group_moved(queue->consumer.subscription, false);
     broker_txn_cursor_flush(queue->consumer.subscription, &self->flush, on_stored);
 }
@@ -213,17 +213,17 @@ static void subscription_move(struct lease_act *self, struct broker_subscription
                                  self->messages);
 }
 
-static void subscription_use(struct lease_act *self, struct broker_subscription *subscription) {
+static void start_position_apply(struct lease_act *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || subscription->is_fenced) return act_end(self, RT_EAGAIN);
     const bool awaits = self->order.act == BROKER_LEASE_AWAIT;
     const bool is_taken = replication_group_claim(subscription, self->order.born_ms);
-    group_note(subscription);
+    share_group_mark(subscription);
     if (awaits && !is_taken) return messages_await(self, subscription);
     broker_subscription_disconnect(subscription);
     subscription_move(self, subscription);
     lease_failures_erase(subscription->cursor);
     lease_stored_erase(subscription->cursor);
-    group_note(subscription);
+    share_group_mark(subscription);
     replication_group_moved(subscription, true);
     if (awaits) return messages_await(self, subscription);
     broker_txn_cursor_flush(subscription, &self->flush, on_stored);
@@ -236,15 +236,15 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     bool is_exact = !self->skipped && !(wait->mark && self->order.start.value > 0);
     if (!is_exact && !wait->subscription->consumer_count)
         subscription_move(self, wait->subscription);
-    replication_group_note_creation(wait->subscription, self->order.born_ms);
-    subscription_use(self, wait->subscription);
+    replication_group_record_creation(wait->subscription, self->order.born_ms);
+    start_position_apply(self, wait->subscription);
 }
 
 static void subscription_open(struct lease_act *self) {
     struct broker_subscription *subscription = subscription_find(self);
     struct broker_topic *topic = self->wait.topic;
     struct broker_refusal refusal;
-    if (subscription) return subscription_use(self, subscription);
+    if (subscription) return start_position_apply(self, subscription);
     if (!broker_limits_type(topic, BROKER_SUB_SHARED, &refusal) ||
         !broker_limits_subscription(topic, &refusal))
         return act_refuse(self, refusal.reason, refusal.why);
@@ -273,13 +273,13 @@ static void on_entry_found(struct broker_offset_query *query, rt_err err) {
         answer->ordinal >= broker_ledger_list_last(spans_of(self)))
         return subscription_open(self);
     self->skipped = (uint32_t)(wanted - answer->offset);
-    offsets_ask(self, behind(self, answer->ordinal + 1), on_entry_end_found);
+    offsets_query(self, query_behind(self, answer->ordinal + 1), on_entry_end_found);
 }
 
 static void entry_find(struct lease_act *self) {
     int64_t wanted = self->order.start.value;
     if (wanted > 0 && wanted < INT64_MAX)
-        return offsets_ask(
+        return offsets_query(
             self, (struct broker_offset_question){BROKER_OFFSET_TO_POSITION, .value = wanted},
             on_entry_found);
     if (wanted > 0) self->start_ordinal = broker_ledger_list_last(spans_of(self));
@@ -302,7 +302,7 @@ static void on_bounds_found(struct broker_offset_query *query, rt_err err) {
     entry_find(self);
 }
 
-static void on_heritage_found(struct broker_offset_query *query, rt_err err) {
+static void on_inherited_start_found(struct broker_offset_query *query, rt_err err) {
     struct lease_act *self = act_of_query(query);
     if (err) return act_end(self, err);
     self->order.start.value = query->answer.offset;
@@ -318,13 +318,13 @@ static void start_find(struct lease_act *self) {
         return entry_find(self);
     }
     if (former)
-        return offsets_ask(self, behind(self, broker_subscription_acks(former)->done),
-                           on_heritage_found);
+        return offsets_query(self, query_behind(self, broker_subscription_acks(former)->done),
+                             on_inherited_start_found);
     if (start->small_max && start->value == INT64_MAX)
-        return offsets_ask(self, (struct broker_offset_question){.subject = BROKER_OFFSET_START},
-                           on_bounds_found);
+        return offsets_query(self, (struct broker_offset_question){.subject = BROKER_OFFSET_START},
+                             on_bounds_found);
     if (!self->order.start.is_time) return entry_find(self);
-    offsets_ask(
+    offsets_query(
         self,
         (struct broker_offset_question){BROKER_OFFSET_AT_TIME, .value = self->order.start.value},
         on_time_found);
@@ -385,8 +385,8 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     switch (self->order.act) {
     case BROKER_LEASE_AWAIT:
         if (!subscription || replication_group_is_tentative(subscription)) return start_find(self);
-        return subscription_use(self, subscription);
-    case BROKER_LEASE_TAKE: return messages_take(self, queue);
+        return start_position_apply(self, subscription);
+    case BROKER_LEASE_TAKE: return messages_lease(self, queue);
     case BROKER_LEASE_SETTLE:
         if (self->order.terms.is_durable) return single_settle(self, subscription, queue);
         return messages_settle(self, queue);
@@ -396,8 +396,8 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     case BROKER_LEASE_DELETE: return subscription_delete(self, subscription);
     case BROKER_LEASE_DESCRIBE:
         if (!subscription) return self->done(self);
-        return offsets_ask(self, behind(self, broker_subscription_acks(subscription)->done),
-                           on_mark_found);
+        return offsets_query(self, query_behind(self, broker_subscription_acks(subscription)->done),
+                             on_mark_found);
     }
 }
 
@@ -407,14 +407,15 @@ static void topic_load(struct lease_act *self) {
         act_end(self, RT_ECANCELED);
 }
 
-static void on_step(struct rt_timer *timer) {
+static void retry_fire(struct rt_timer *timer) {
     topic_load(rt_container_of(timer, struct lease_act, timer));
 }
 
 void lease_act_start(struct lease_act *act) {
     act->offset = act->lag = -1;
     rt_timer_init(&act->timer, act->service->loop,
-                  act->order.act == BROKER_LEASE_AWAIT ? on_wait_ended : on_step, "service.lease");
+                  act->order.act == BROKER_LEASE_AWAIT ? on_wait_ended : retry_fire,
+                  "service.lease");
     act->waiter.wake = on_woken;
     rt_list_init(&act->waiter.link);
     if (!broker_subscription_is_valid(act->order.subscription))

@@ -43,7 +43,7 @@ static uint64_t now_ns(const struct lease_round *self) {
 
 // PARTITIONS
 
-static void part_call(struct part *part, const struct broker_lease_order *order) {
+static void partition_call(struct part *part, const struct broker_lease_order *order) {
     struct lease_round *round = part->round;
     struct rt_arena scratch = {.chunk_size = SCRATCH_CHUNK_SIZE};
     broker_lease_call_prepare(round->borrowing->topics[part - round->parts], order, &scratch,
@@ -52,21 +52,21 @@ static void part_call(struct part *part, const struct broker_lease_order *order)
     rt_arena_fini(&scratch);
 }
 
-static void part_note_surveyed(struct part *part) {
+static void partition_mark_queried(struct part *part) {
     part->round->unsurveyed -= !part->is_surveyed;
     part->is_surveyed = true;
 }
 
 // A temporary refusal only ends this partition's share in the round.
-static void part_refuse(struct part *part, const struct broker_refusal *refusal) {
+static void partition_refuse(struct part *part, const struct broker_refusal *refusal) {
     struct lease_round *round = part->round;
-    part_note_surveyed(part);
+    partition_mark_queried(part);
     if (!round->refusal.why && !broker_reason_is_temporary(refusal->reason))
         round->refusal = (struct broker_refusal){
             refusal->reason, rt_arena_text(round->borrowing->arena, rt_bytes_of(refusal->why))};
 }
 
-static void part_await(struct part *part);
+static void partition_await(struct part *part);
 
 static void on_awaited(struct broker_retried_call *call, const struct broker_refusal *refusal,
                        struct rt_bytes answer) {
@@ -75,17 +75,17 @@ static void on_awaited(struct broker_retried_call *call, const struct broker_ref
     struct broker_lease_result result;
     refusal = broker_lease_answer_read(refusal, answer, round->borrowing->arena, &result);
     if (refusal) {
-        part_refuse(part, refusal);
+        partition_refuse(part, refusal);
     } else if (result.lag > 0) {
         rt_list_push_back(&round->ready, &part->link);
     } else {
-        part_note_surveyed(part);
-        part_await(part);
+        partition_mark_queried(part);
+        partition_await(part);
     }
     round_continue(round);
 }
 
-static void part_await(struct part *part) {
+static void partition_await(struct part *part) {
     const struct lease_round *round = part->round;
     const struct broker_borrowing *borrowing = round->borrowing;
     const uint64_t lasted_ms = (now_ns(round) - round->start_ns) / RT_NS_PER_MS;
@@ -100,7 +100,7 @@ static void part_await(struct part *part) {
     if (order.appetite.messages < READ_AHEAD_MIN) order.appetite.messages = READ_AHEAD_MIN;
     part->call.done = on_awaited;
     part->call.retry_ms = left_ms + SURVEY_MS;
-    part_call(part, &order);
+    partition_call(part, &order);
 }
 
 static void loans_add(struct part *part, const struct broker_lease_result *result) {
@@ -122,36 +122,36 @@ static void loans_add(struct part *part, const struct broker_lease_result *resul
     if (result->lag > 0) borrowing->rest += result->lag;
 }
 
-static void on_taken(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                     struct rt_bytes answer) {
+static void on_leased(struct broker_retried_call *call, const struct broker_refusal *refusal,
+                      struct rt_bytes answer) {
     struct part *part = rt_container_of(call, struct part, call);
     struct lease_round *round = part->round;
     struct broker_lease_result result;
     round->is_taking = false;
     refusal = broker_lease_answer_read(refusal, answer, round->borrowing->arena, &result);
     if (refusal && !broker_reason_is_temporary(refusal->reason)) {
-        part_refuse(part, refusal);
+        partition_refuse(part, refusal);
     } else if (!refusal && result.run_count) {
-        part_note_surveyed(part);
+        partition_mark_queried(part);
         loans_add(part, &result);
     } else if (round->borrowing->loan_count) {
-        part_note_surveyed(part);
+        partition_mark_queried(part);
     } else {
-        part_await(part);
+        partition_await(part);
     }
     round_continue(round);
 }
 
-static void part_take(struct part *part) {
+static void partition_lease(struct part *part) {
     struct lease_round *round = part->round;
     struct broker_lease_order *order = &round->borrowing->order;
     order->act = BROKER_LEASE_TAKE;
     if (!order->appetite.has_taken)
         order->holder = rt_machine_wall_ns(rt_loop_machine(round->service->loop)) / RT_NS_PER_MS;
     round->is_taking = true;
-    part->call.done = on_taken;
+    part->call.done = on_leased;
     part->call.retry_ms = 0;
-    part_call(part, order);
+    partition_call(part, order);
 }
 
 // THE ROUND
@@ -188,7 +188,7 @@ static void others_await(struct lease_round *self) {
     for (size_t i = 0; i < count; i++) {
         struct part *part = &self->parts[(first + i) % count];
         if (!part->is_surveyed && !part->call.service && !rt_list_is_linked(&part->link))
-            part_await(part);
+            partition_await(part);
     }
 }
 
@@ -200,7 +200,7 @@ static void round_continue(struct lease_round *self) {
         return round_end(self);
     if (!self->is_awaiting) others_await(self);
     struct rt_list *node = rt_list_pop_front(&self->ready);
-    if (node) return part_take(rt_container_of(node, struct part, link));
+    if (node) return partition_lease(rt_container_of(node, struct part, link));
     rt_timer_at(&self->timer, end_ns(self));
 }
 
@@ -226,5 +226,5 @@ void broker_borrowing_start(struct broker_service *service, struct broker_borrow
                                      sizeof(*borrowing->loans));
     borrowing->loan_count = 0;
     borrowing->rest = 0;
-    part_take(&self->parts[rt_random_below(rt_loop_random(service->loop), count)]);
+    partition_lease(&self->parts[rt_random_below(rt_loop_random(service->loop), count)]);
 }

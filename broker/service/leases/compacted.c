@@ -73,7 +73,7 @@ static void end_find(struct lease_compacted *self) {
                      .reads_uncommitted = true},
         .done = on_end_found};
     self->is_asking = true;
-    broker_offsets_ask(subscription->topic, &self->query);
+    broker_offsets_query(subscription->topic, &self->query);
 }
 
 static void reader_restart(struct lease_compacted *self, int64_t offset) {
@@ -106,7 +106,7 @@ static int64_t next_offset(const struct lease_compacted *self) {
                                              : self->waiting.end;
 }
 
-static bool has_room(const struct lease_table *table) {
+static bool has_capacity(const struct lease_table *table) {
     return lease_table_count_open(table) + table->counts[LEASE_FINISHED] < WINDOW_MESSAGES;
 }
 
@@ -148,7 +148,7 @@ bool lease_compacted_advance(struct lease_compacted *self, bool wants_more) {
     if (self->end < 0 && may_read && !self->is_asking) end_find(self);
     if (self->end < 0) return true;
     (void)finished_remove(intake->table);
-    while (has_room(intake->table) && has_next(self))
+    while (has_capacity(intake->table) && has_next(self))
         lease_intake_add_compacted(intake, &self->waiting.entries[self->taken++]);
     int64_t first = finished_remove(intake->table);
     bool is_read = next_offset(self) >= self->end, is_over = is_read && first < 0;
@@ -157,7 +157,7 @@ bool lease_compacted_advance(struct lease_compacted *self, bool wants_more) {
     managed_cursor_set_number(cursor, LEASE_COMPACTED_OFFSET,
                               is_over ? NULL : &intake->compacted_start);
     if (is_read) return !is_over;
-    if (has_room(intake->table) && has_next(self)) change_report(self);
+    if (has_capacity(intake->table) && has_next(self)) change_report(self);
     if (self->taken == self->waiting.count && wants_more && may_read) more_read(self);
     return true;
 }

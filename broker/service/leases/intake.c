@@ -79,7 +79,7 @@ static void offset_find(struct lease_intake *self, const struct broker_entry_fac
     self->search = RT_NEW(struct lease_search);
     *self->search =
         (struct lease_search){{.question = question, .done = on_searched}, self, entry, *batch};
-    broker_offsets_ask(topic, &self->search->query);
+    broker_offsets_query(topic, &self->search->query);
 }
 
 // DELIVERIES
@@ -99,7 +99,7 @@ static bool chunk_collect(struct lease_intake *self, const struct broker_deliver
     return true;
 }
 
-static struct lease_entry *entry_make(const struct broker_delivery *delivery, bool has_records) {
+static struct lease_entry *entry_build(const struct broker_delivery *delivery, bool has_records) {
     uint32_t count = delivery->facts->messages;
     const struct broker_batch_acks *acks = delivery->batch;
     if (count > BROKER_FORM_RECORDS_MAX) count = BROKER_FORM_RECORDS_MAX;
@@ -136,7 +136,7 @@ void lease_intake_add(struct lease_intake *intake, const struct broker_delivery 
     struct rt_buf batch = {0};
     if (!is_chunk || intake->chunk_ordinals.size / sizeof(uint64_t) + 1 == chunk.key.count)
         entry_convert(intake, parts, is_chunk ? &intake->chunks : NULL, &batch);
-    struct lease_entry *entry = entry_make(delivery, batch.size > 0);
+    struct lease_entry *entry = entry_build(delivery, batch.size > 0);
     if (is_chunk) rt_buf_append(&entry->earlier_chunks, rt_buf_bytes(&intake->chunk_ordinals));
     rt_buf_clear(&intake->chunk_ordinals);
     rt_buf_fini(&intake->chunks);

@@ -65,7 +65,7 @@ static void on_cancel_returned(struct rt_task *task) {
 
 // ON THE TOPIC'S LOOP
 
-static void on_acted(struct lease_act *act) {
+static void on_act_done(struct lease_act *act) {
     struct lease_visit *visit = rt_container_of(act, struct lease_visit, act);
     rt_task_init(&visit->travel, on_returned, "service.lease_result");
     rt_post(visit->near->loop, &visit->travel);
@@ -112,7 +112,7 @@ void broker_lease_call_start(struct broker_service *service, const struct broker
         &visit->settlements,
         RT_BYTES(order->settlements, order->settlement_count * sizeof(*order->settlements)));
     act->service = broker_service_of_topic(service, topic);
-    act->done = on_acted;
+    act->done = on_act_done;
     act->full_name = rt_arena_copy(&visit->texts, topic->full);
     act->order = *order;
     act->order.subscription = rt_arena_copy(&visit->texts, order->subscription);

@@ -31,7 +31,7 @@ struct lease_group {
     char name[];
 };
 
-static struct rt_budget *flight_of(const struct lease_pool *pool) {
+static struct rt_budget *flight_budget_of(const struct lease_pool *pool) {
     return rt_flight_budget(pool->loop, pool->account);
 }
 
@@ -58,7 +58,7 @@ void lease_memory_count(struct lease_memory *memory, size_t fresh_bytes, size_t 
     const struct lease_pool *pool = memory->group->pool;
     memory->has_grown |= fresh_bytes + kept_bytes > memory->fresh.bytes + memory->kept.bytes;
     usage_add(memory->group, fresh_bytes - memory->fresh.bytes, kept_bytes - memory->kept.bytes);
-    rt_charge_set(&memory->fresh, flight_of(pool), fresh_bytes);
+    rt_charge_set(&memory->fresh, flight_budget_of(pool), fresh_bytes);
     rt_charge_set(&memory->kept, rt_state_budget(pool->loop, pool->account), kept_bytes);
 }
 
@@ -74,9 +74,9 @@ static bool may_keep_more(const struct lease_group *group) {
 }
 
 // A group that holds nothing may exceed the limit, which large entries of others may have filled.
-static bool has_room(const struct lease_group *group) {
+static bool has_memory(const struct lease_group *group) {
     const struct lease_pool *pool = group->pool;
-    const struct rt_budget *flight = flight_of(pool);
+    const struct rt_budget *flight = flight_budget_of(pool);
     size_t limit = rt_budget_room(flight) / 8 / rt_loop_machine(pool->loop)->loop_count;
     size_t all = pool->usage.ahead_bytes, own = group->usage.ahead_bytes;
     if (!may_keep_more(group)) return false;
@@ -85,14 +85,16 @@ static bool has_room(const struct lease_group *group) {
 
 bool lease_memory_is_short(const struct lease_memory *memory) {
     if (lease_memory_waits(memory)) return true;
-    if (memory->reserved_bytes && rt_budget_admits(flight_of(memory->group->pool), 0)) return false;
-    return !has_room(memory->group);
+    if (memory->reserved_bytes && rt_budget_admits(flight_budget_of(memory->group->pool), 0))
+        return false;
+    return !has_memory(memory->group);
 }
 
 bool lease_memory_is_claimed(const struct lease_memory *memory) {
     const struct lease_pool *pool = memory->group->pool;
     return memory->fresh.bytes && !is_within(pool, memory->used_ns, UNUSED_MS) &&
-           (is_within(pool, pool->claimed_ns, ACTIVE_MS) || rt_budget_is_scarce(flight_of(pool)));
+           (is_within(pool, pool->claimed_ns, ACTIVE_MS) ||
+            rt_budget_is_scarce(flight_budget_of(pool)));
 }
 
 // TURNS. An unused queue keeps its place, but is passed over.
@@ -105,22 +107,22 @@ static struct lease_memory *next_in_turn(const struct lease_group *group) {
     return NULL;
 }
 
-static void turn_ask(struct lease_memory *self, bool has_backlog) {
+static void turn_request(struct lease_memory *self, bool has_backlog) {
     struct lease_group *group = self->group;
     struct lease_pool *pool = group->pool;
     if (!lease_memory_waits(self)) rt_list_push_back(&group->waiting, &self->link);
-    if (!has_room(group) || next_in_turn(group) != self) {
+    if (!has_memory(group) || next_in_turn(group) != self) {
         if (self->used_ns > pool->claimed_ns) pool->claimed_ns = self->used_ns;
         return;
     }
     rt_list_remove(&self->link);
-    if (!has_backlog || self->reserved_ns || !rt_budget_admits(flight_of(pool), 0)) return;
+    if (!has_backlog || self->reserved_ns || !rt_budget_admits(flight_budget_of(pool), 0)) return;
     self->reserved_ns = rt_loop_now(pool->loop);
     reserve(self, LEASE_READ_BYTES);
 }
 
 static void turn_pass(const struct lease_group *group) {
-    if (rt_list_is_empty(&group->waiting) || !has_room(group)) return;
+    if (rt_list_is_empty(&group->waiting) || !has_memory(group)) return;
     const struct lease_memory *next = next_in_turn(group);
     if (next) rt_timer_after(next->timer, 0);
 }
@@ -133,7 +135,7 @@ void lease_memory_request(struct lease_memory *memory, bool wants_more, bool has
     if (!wants_more)
         rt_list_remove(&memory->link);
     else if (!memory->reserved_bytes || lease_memory_is_short(memory))
-        turn_ask(memory, has_backlog);
+        turn_request(memory, has_backlog);
     turn_pass(memory->group);
 }
 
@@ -156,7 +158,7 @@ static struct lease_pool *pool_new(const struct broker_topic *topic) {
     return pool;
 }
 
-static struct lease_group *group_get(struct lease_pool *pool, const char *name) {
+static struct lease_group *group_get_or_add(struct lease_pool *pool, const char *name) {
     rt_list_each (node, &pool->groups) {
         struct lease_group *group = rt_container_of(node, struct lease_group, link);
         if (strcmp(group->name, name) == 0) return group;
@@ -172,7 +174,7 @@ static struct lease_group *group_get(struct lease_pool *pool, const char *name) 
 void lease_memory_init(struct lease_memory *memory, const struct broker_subscription *subscription,
                        const struct lease_memory *sibling) {
     struct lease_pool *pool = sibling ? sibling->group->pool : pool_new(subscription->topic);
-    memory->group = group_get(pool, subscription->name);
+    memory->group = group_get_or_add(pool, subscription->name);
     memory->group->queue_count++;
     rt_list_init(&memory->link);
 }

@@ -170,7 +170,7 @@ static void fresh_entries_return(struct lease_queue *self) {
         if (entry->is_kept) continue;
         if (is_pending_here(self, entry)) {
             broker_subscription_release(subscription, entry->ordinal);
-            broker_subscription_due(subscription, entry->ordinal);
+            broker_subscription_mark_due(subscription, entry->ordinal);
         }
         lease_table_remove(&self->table, entry);
     }
@@ -182,7 +182,7 @@ static bool has_backlog(const struct lease_queue *self) {
            subscription->next <= broker_topic_last_readable(subscription->topic);
 }
 
-bool lease_queue_is_dry(const struct lease_queue *queue) {
+bool lease_queue_is_drained(const struct lease_queue *queue) {
     return !queue->intake.search && !has_backlog(queue);
 }
 
@@ -216,7 +216,7 @@ void lease_queue_advance(struct lease_queue *queue) {
     table->have_failures_changed = table->have_leases_changed = false;
     if (lease_memory_is_claimed(&queue->memory)) fresh_entries_return(queue);
     memory_request(queue);
-    if (lease_table_offers(table)) waiters_wake(queue, false);
+    if (lease_table_may_lease(table)) waiters_wake(queue, false);
     int64_t missing = (int64_t)queue->wanted - consumer->permits;
     if (!is_full(consumer)) broker_consumer_flow(consumer, missing > 0 ? (uint32_t)missing : 0);
     uint64_t review_ns =
@@ -280,7 +280,7 @@ void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_te
 // A message that was leased has few free ones before it, so the search is short.
 bool lease_queue_reaches(struct lease_queue *queue, int64_t offset) {
     const struct lease_table *table = &queue->table;
-    if (lease_queue_is_dry(queue) ||
+    if (lease_queue_is_drained(queue) ||
         (offset < queue->intake.next_offset && !queue->consumer.subscription->again.count))
         return true;
     uint64_t wanted = table->counts[LEASE_FREE] + SEARCH_STEP;

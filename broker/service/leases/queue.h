@@ -40,7 +40,7 @@ void lease_queue_close(struct lease_queue *queue);
 void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_terms *terms,
                          uint64_t wanted);
 // Whether the table has all that the subscription can deliver now.
-bool lease_queue_is_dry(const struct lease_queue *queue);
+bool lease_queue_is_drained(const struct lease_queue *queue);
 // Returns true if the table has this message, or will not get it. Otherwise the queue reads on.
 bool lease_queue_reaches(struct lease_queue *queue, int64_t offset);
 // After a change of the table or of the waiters: updates the cursor, and wakes what can go on.

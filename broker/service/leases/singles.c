@@ -140,7 +140,7 @@ struct rt_bytes lease_single_at(struct rt_bytes singles, uint32_t index) {
     return RT_BYTES(singles.data + begin, number_from_end(singles, count - index) - begin);
 }
 
-bool lease_single_is_stand_in(struct rt_bytes single) {
+bool lease_single_is_placeholder(struct rt_bytes single) {
     struct broker_entry_facts facts;
     struct rt_bytes reason;
     return !broker_entry_facts(single, &facts) && !facts.parts.payload.size &&

@@ -16,6 +16,6 @@ void lease_singles_encode(struct rt_loop *loop, const struct proto_pulsar_entry 
 // Returns the message with this index, or empty bytes if there is none, as after a compaction.
 struct rt_bytes lease_single_at(struct rt_bytes singles, uint32_t index);
 // Whether the message has no payload, because it stands in for one that is too large.
-bool lease_single_is_stand_in(struct rt_bytes single);
+bool lease_single_is_placeholder(struct rt_bytes single);
 
 #endif

@@ -22,7 +22,7 @@ static int64_t wall_ms(const struct lease_stored *self) {
 
 // LOADING
 
-static bool part_read(struct rt_bytes *rest, int64_t *value) {
+static bool number_field_read(struct rt_bytes *rest, int64_t *value) {
     return proto_decimal_read(proto_text_take(rest, '.'), value) && *value >= 0;
 }
 
@@ -30,9 +30,9 @@ static bool run_decode(const struct lease_stored *self, const struct proto_ml_nu
                        struct lease_stored_run *run) {
     struct rt_bytes rest = number->name;
     int64_t holder = 0, failures = 0;
-    if (!rt_bytes_strip(&rest, PREFIX) || !part_read(&rest, &run->first) ||
-        !part_read(&rest, &run->last) || !part_read(&rest, &holder) ||
-        !part_read(&rest, &failures) || failures > INT32_MAX)
+    if (!rt_bytes_strip(&rest, PREFIX) || !number_field_read(&rest, &run->first) ||
+        !number_field_read(&rest, &run->last) || !number_field_read(&rest, &holder) ||
+        !number_field_read(&rest, &failures) || failures > INT32_MAX)
         return false;
     const int64_t now_ms = wall_ms(self);
     int64_t left_ms = number->value > now_ms ? number->value - now_ms : 0;

@@ -104,8 +104,8 @@ void lease_table_remove(struct lease_table *table, struct lease_entry *entry) {
 
 // MESSAGES
 
-static void message_become(struct lease_table *table, struct lease_entry *entry,
-                           struct lease_message *message, enum lease_state state) {
+static void message_set_state(struct lease_table *table, struct lease_entry *entry,
+                              struct lease_message *message, enum lease_state state) {
     assert(message->state != LEASE_FINISHED && message->state != state);
     table->counts[message->state]--;
     table->counts[state]++;
@@ -128,7 +128,8 @@ static void message_renew(struct lease_table *table, struct lease_message *messa
 static void message_release(struct lease_table *table, struct lease_entry *entry,
                             struct lease_message *message) {
     message->failures++;
-    message_become(table, entry, message, needs_parking(table, message) ? LEASE_SPENT : LEASE_FREE);
+    message_set_state(table, entry, message,
+                      needs_parking(table, message) ? LEASE_SPENT : LEASE_FREE);
 }
 
 static void run_extend(struct rt_buf *runs, const struct lease_entry *entry, uint32_t index,
@@ -144,28 +145,28 @@ static void run_extend(struct rt_buf *runs, const struct lease_entry *entry, uin
 
 // TAKING
 
-bool lease_table_offers(const struct lease_table *table) {
+bool lease_table_may_lease(const struct lease_table *table) {
     uint32_t most = table->terms.is_ordered ? 1 : table->terms.leases_max;
     return table->counts[LEASE_FREE] && table->counts[LEASE_LEASED] < most;
 }
 
 // The last delivery of a message is made alone, so that a message that crashes its holders does not
 // take its neighbors with it. Returns false if nothing more is to be taken.
-static bool entry_take(struct lease_table *table, struct lease_entry *entry,
-                       const struct lease_taking *taking) {
+static bool entry_lease(struct lease_table *table, struct lease_entry *entry,
+                        const struct lease_taking *taking) {
     struct broker_lease_appetite *appetite = taking->appetite;
     for (uint32_t i = 0; i < entry->count; i++) {
         struct lease_message *message = &entry->messages[i];
         if (message->state != LEASE_FREE) continue;
         bool is_last = message->failures + 1 >= table->terms.deliveries_max;
         if (is_last && appetite->has_taken) return false;
-        message_become(table, entry, message, LEASE_LEASED);
+        message_set_state(table, entry, message, LEASE_LEASED);
         message_renew(table, message, taking->now_ns);
         message->holder = taking->holder;
         run_extend(taking->runs, entry, i, message->failures + 1);
         appetite->has_taken = true;
         appetite->messages = is_last ? 0 : appetite->messages - 1;
-        if (is_last || !lease_table_offers(table) || (appetite->is_exact && !appetite->messages))
+        if (is_last || !lease_table_may_lease(table) || (appetite->is_exact && !appetite->messages))
             return false;
     }
     return appetite->messages > 0;
@@ -173,14 +174,14 @@ static bool entry_take(struct lease_table *table, struct lease_entry *entry,
 
 void lease_table_take(struct lease_table *table, const struct lease_taking *taking) {
     struct broker_lease_appetite *appetite = taking->appetite;
-    bool goes_on = lease_table_offers(table) && appetite->messages > 0;
+    bool goes_on = lease_table_may_lease(table) && appetite->messages > 0;
     for (struct rt_list *node = table->entries.next; goes_on && node != &table->entries;
          node = node->next) {
         struct lease_entry *entry = entry_of(node);
         uint32_t free_count = entry->counts[LEASE_FREE];
         if (!free_count) continue;
         if (appetite->has_taken && (int64_t)entry->batch.size > appetite->bytes) return;
-        goes_on = entry_take(table, entry, taking);
+        goes_on = entry_lease(table, entry, taking);
         if (entry->counts[LEASE_FREE] == free_count) return;
         entry_keep(table, entry);
         const struct rt_slice batch = rt_slice_hold(entry->batch);
@@ -201,8 +202,8 @@ static struct lease_message *message_seek(const struct lease_table *table, struc
     return NULL;
 }
 
-static bool holder_has(const struct lease_table *table, uint64_t holder,
-                       const struct broker_lease_settlement *settlements, size_t count) {
+static bool holder_leases_all(const struct lease_table *table, uint64_t holder,
+                              const struct broker_lease_settlement *settlements, size_t count) {
     struct rt_list *node = table->entries.next;
     for (size_t i = 0; i < count; i++) {
         assert(!i || settlements[i - 1].last < settlements[i].first);
@@ -218,7 +219,7 @@ static bool holder_has(const struct lease_table *table, uint64_t holder,
 bool lease_table_settle(struct lease_table *table, uint64_t holder,
                         const struct broker_lease_settlement *settlements, size_t count,
                         uint64_t now_ns) {
-    if (!holder_has(table, holder, settlements, count)) return false;
+    if (!holder_leases_all(table, holder, settlements, count)) return false;
     struct rt_list *node = table->entries.next;
     for (size_t i = 0; i < count; i++) {
         for (int64_t offset = settlements[i].first; offset <= settlements[i].last; offset++) {
@@ -226,7 +227,7 @@ bool lease_table_settle(struct lease_table *table, uint64_t holder,
             assert(message);
             switch (settlements[i].verdict) {
             case BROKER_LEASE_FINISH:
-                message_become(table, entry_of(node), message, LEASE_FINISHED);
+                message_set_state(table, entry_of(node), message, LEASE_FINISHED);
                 break;
             case BROKER_LEASE_RELEASE: message_release(table, entry_of(node), message); break;
             case BROKER_LEASE_RENEW: message_renew(table, message, now_ns); break;
@@ -240,7 +241,7 @@ bool lease_table_settle(struct lease_table *table, uint64_t holder,
 
 static void single_lend(struct lease_table *table, struct lease_entry *entry,
                         struct lease_message *message, const struct lease_claim *claim) {
-    if (message->state == LEASE_FREE) message_become(table, entry, message, LEASE_LEASED);
+    if (message->state == LEASE_FREE) message_set_state(table, entry, message, LEASE_LEASED);
     message->holder = claim->holder;
     message->end_ns = claim->end_ns;
     if (claim->end_ns < table->first_end_ns) table->first_end_ns = claim->end_ns;
@@ -256,8 +257,8 @@ struct single_taking {
 };
 
 // Returns false if nothing more is to be taken.
-static bool single_take(struct lease_table *table, struct lease_entry *entry, uint32_t index,
-                        struct single_taking *self) {
+static bool single_lease(struct lease_table *table, struct lease_entry *entry, uint32_t index,
+                         struct single_taking *self) {
     const struct lease_taking *taking = self->taking;
     struct broker_lease_appetite *appetite = taking->appetite;
     struct lease_message *message = &entry->messages[index];
@@ -267,7 +268,7 @@ static bool single_take(struct lease_table *table, struct lease_entry *entry, ui
         (is_spent != self->takes_spent || (int64_t)single.size > appetite->bytes))
         return false;
     enum lease_passage passage = is_spent ? LEASE_PASSES : self->passes(self->context, single);
-    if (passage == LEASE_IS_UNWANTED) message_become(table, entry, message, LEASE_FINISHED);
+    if (passage == LEASE_IS_UNWANTED) message_set_state(table, entry, message, LEASE_FINISHED);
     if (passage != LEASE_PASSES) return passage == LEASE_IS_UNWANTED;
     const uint64_t duration_ms = is_spent ? SPENT_DURATION_MS : table->terms.duration_ms;
     const struct lease_claim claim = {entry->offset + index, taking->holder,
@@ -284,17 +285,17 @@ static bool single_take(struct lease_table *table, struct lease_entry *entry, ui
     // Ordered leases stop after a stand-in: no consumer gets it, so none could get the messages
     // that are leased after it.
     return --appetite->messages > 0 && table->counts[LEASE_LEASED] < table->terms.leases_max &&
-           !(table->terms.is_ordered && lease_single_is_stand_in(single));
+           !(table->terms.is_ordered && lease_single_is_placeholder(single));
 }
 
 void lease_table_take_singles(struct lease_table *table, const struct lease_taking *taking,
                               lease_passes_fn *passes, void *context) {
     struct single_taking self = {taking, passes, context, false};
-    if (!lease_table_offers(table) || taking->appetite->messages <= 0) return;
+    if (!lease_table_may_lease(table) || taking->appetite->messages <= 0) return;
     rt_list_each (node, &table->entries) {
         struct lease_entry *entry = entry_of(node);
         for (uint32_t i = 0; i < entry->count && entry->counts[LEASE_FREE]; i++) {
-            if (entry->messages[i].state == LEASE_FREE && !single_take(table, entry, i, &self))
+            if (entry->messages[i].state == LEASE_FREE && !single_lease(table, entry, i, &self))
                 return;
         }
     }
@@ -308,7 +309,7 @@ rt_err lease_table_settle_single(struct lease_table *table, const struct lease_c
     if (message->state == LEASE_FINISHED) return RT_OK;
     if (claim->holder < message->holder) return RT_EACCESS;
     if (!claim->end_ns) {
-        message_become(table, entry_of(node), message, LEASE_FINISHED);
+        message_set_state(table, entry_of(node), message, LEASE_FINISHED);
         table->have_leases_changed |= !table->counts[LEASE_LEASED];
         return RT_OK;
     }
@@ -341,8 +342,8 @@ void lease_table_park_spent(struct lease_table *table, lease_parks_fn *parks, vo
         struct lease_entry *entry = entry_of(node);
         for (uint32_t i = 0; entry->counts[LEASE_SPENT]; i++) {
             if (entry->messages[i].state != LEASE_SPENT) continue;
-            message_become(table, entry, &entry->messages[i],
-                           parks(context, entry, i) ? LEASE_PARKING : LEASE_FINISHED);
+            message_set_state(table, entry, &entry->messages[i],
+                              parks(context, entry, i) ? LEASE_PARKING : LEASE_FINISHED);
         }
     }
 }
@@ -351,14 +352,14 @@ void lease_table_finish_parked(struct lease_table *table, int64_t offset) {
     struct rt_list *node = table->entries.next;
     struct lease_message *message = message_seek(table, &node, offset);
     if (message && message->state == LEASE_PARKING)
-        message_become(table, entry_of(node), message, LEASE_FINISHED);
+        message_set_state(table, entry_of(node), message, LEASE_FINISHED);
 }
 
 void lease_table_finish_free_below(struct lease_table *table, struct lease_entry *entry,
                                    int64_t offset) {
     for (uint32_t i = 0; i < entry->count && entry->offset + i < offset; i++) {
         if (entry->messages[i].state == LEASE_FREE)
-            message_become(table, entry, &entry->messages[i], LEASE_FINISHED);
+            message_set_state(table, entry, &entry->messages[i], LEASE_FINISHED);
     }
 }
 

@@ -69,7 +69,7 @@ static inline uint64_t lease_table_count_open(const struct lease_table *table) {
     return table->counts[LEASE_FREE] + table->counts[LEASE_LEASED] + table->counts[LEASE_SPENT] +
            table->counts[LEASE_PARKING];
 }
-bool lease_table_offers(const struct lease_table *table);
+bool lease_table_may_lease(const struct lease_table *table);
 
 struct lease_taking {
     uint64_t holder, now_ns;

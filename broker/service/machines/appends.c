@@ -57,7 +57,7 @@ static void on_stored(struct broker_publish *publish, rt_err err) {
     if (!err && !machine->has_failed)
         machine->has_failed = !broker_machine_apply(machine, rt_slice_bytes(self->entry));
     if (!err && machine->phase == BROKER_MACHINE_SERVING)
-        broker_machine_grown(machine, self->entry.size);
+        broker_machine_on_log_grown(machine, self->entry.size);
     machine->pending_bytes -= self->entry.size;
     rt_slice_drop(&self->entry);
     const struct broker_refusal *refusal = err ? &publish->refusal : NULL;
@@ -65,7 +65,7 @@ static void on_stored(struct broker_publish *publish, rt_err err) {
     key_unref(machine, self->key);
     rt_free(self);
     machine->operations--;
-    broker_machine_step_later(machine);
+    broker_machine_wake(machine);
 }
 
 static bool is_key_valid(struct rt_bytes key) {

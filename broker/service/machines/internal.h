@@ -118,7 +118,7 @@ struct broker_machine {
 struct broker_machine *broker_machine_get(struct broker_machines *machines,
                                           const struct broker_name *partition, uint32_t partitions);
 void broker_machine_enqueue(struct broker_machine *machine, struct broker_machine_route *route);
-void broker_machine_step_later(struct broker_machine *machine);
+void broker_machine_wake(struct broker_machine *machine);
 // The machine refuses its calls with this reason from now on, unless it stops already.
 void broker_machine_stop(struct broker_machine *machine, enum broker_reason reason,
                          const char *why);
@@ -136,7 +136,7 @@ void broker_machine_route_return(struct broker_machine_route *route,
 bool broker_machine_apply(struct broker_machine *machine, struct rt_bytes entry);
 // Counts bytes that the log has gained, and starts a compaction if it is due. Marks the topic as
 // having records.
-void broker_machine_grown(struct broker_machine *machine, uint64_t bytes);
+void broker_machine_on_log_grown(struct broker_machine *machine, uint64_t bytes);
 
 // own_log.c
 void broker_own_log_open(struct broker_machine *machine);   // the topic is ready

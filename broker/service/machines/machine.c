@@ -57,13 +57,13 @@ void broker_machine_answer(struct broker_machine_call *call, const struct broker
     broker_machine_route_return(call->route, refusal);
 }
 
-void broker_machine_step_later(struct broker_machine *machine) {
+void broker_machine_wake(struct broker_machine *machine) {
     if (!rt_timer_is_armed(&machine->step)) rt_timer_after(&machine->step, 0);
 }
 
 void broker_machine_enqueue(struct broker_machine *machine, struct broker_machine_route *route) {
     rt_list_push_back(&machine->waiting, &route->link);
-    broker_machine_step_later(machine);
+    broker_machine_wake(machine);
 }
 
 void broker_machine_count_work(struct broker_machine *machine, double work) {
@@ -72,7 +72,7 @@ void broker_machine_count_work(struct broker_machine *machine, double work) {
     broker_traffic_sampled(broker_traffic_of(&topic->in, topic))->topic.work += work;
 }
 
-static void route_run(struct broker_machine *self, struct broker_machine_route *route) {
+static void route_dispatch(struct broker_machine *self, struct broker_machine_route *route) {
     struct broker_machine_call *call = route->call;
     struct broker_busy_key *busy = NULL;
     if (!call->run) return broker_machine_route_return(route, NULL);
@@ -93,7 +93,7 @@ void broker_machine_stop(struct broker_machine *machine, enum broker_reason reas
     machine->stop = (struct broker_refusal){reason, machine->stop_why.text};
     HASH_DEL(machine->machines->items, machine);
     broker_deadline_stop(&machine->deadline);
-    broker_machine_step_later(machine);
+    broker_machine_wake(machine);
 }
 
 void broker_machine_fail(struct broker_machine *machine, const char *why) {
@@ -126,11 +126,11 @@ static void stop_continue(struct broker_machine *self) {
     broker_machines_unref(machines);
 }
 
-static void step_fire(struct rt_timer *timer) {
+static void wake_fire(struct rt_timer *timer) {
     struct broker_machine *self = rt_container_of(timer, struct broker_machine, step);
     struct broker_machine_route *route;
     while (self->phase == BROKER_MACHINE_SERVING && (route = route_pop(&self->waiting)))
-        route_run(self, route);
+        route_dispatch(self, route);
     if (self->phase == BROKER_MACHINE_STOPPING) stop_continue(self);
 }
 
@@ -139,7 +139,7 @@ static bool operation_end(struct broker_machine *self) {
     self->operations--;
     if (self->topic && self->topic->state != BROKER_TOPIC_READY)
         broker_machine_stop(self, BROKER_REASON_NOT_READY, "The topic is being closed");
-    if (self->phase == BROKER_MACHINE_STOPPING) broker_machine_step_later(self);
+    if (self->phase == BROKER_MACHINE_STOPPING) broker_machine_wake(self);
     return self->phase == BROKER_MACHINE_LOADING;
 }
 
@@ -196,7 +196,7 @@ void broker_machine_mark_used(struct broker_machine *machine) {
                                 on_marked);
 }
 
-void broker_machine_grown(struct broker_machine *machine, uint64_t bytes) {
+void broker_machine_on_log_grown(struct broker_machine *machine, uint64_t bytes) {
     uint64_t least = machine->machines->kind.compaction_bytes_min;
     broker_machine_mark_used(machine);
     machine->uncompacted_bytes += bytes;
@@ -253,7 +253,7 @@ static void replay_begin(struct broker_machine *self) {
 void broker_machine_serve(struct broker_machine *machine) {
     machine->phase = BROKER_MACHINE_SERVING;
     broker_deadline_stop(&machine->deadline);
-    broker_machine_step_later(machine);
+    broker_machine_wake(machine);
     if (machine->machines->kind.start) machine->machines->kind.start(machine->state);
 }
 
@@ -262,7 +262,7 @@ static void serving_begin(struct broker_machine *self) {
         return broker_machine_fail(self, "The compacted ledger of the topic is missing");
     if (!self->has_origin && (self->has_entries || broker_machine_is_marked_used(self)))
         return broker_machine_fail(self, "The topic has lost its first record, and perhaps others");
-    broker_machine_grown(self, broker_stats_backlog_bytes(compaction_cursor(self->topic)));
+    broker_machine_on_log_grown(self, broker_stats_backlog_bytes(compaction_cursor(self->topic)));
     broker_machine_serve(self);
 }
 
@@ -347,14 +347,14 @@ static void log_open(struct broker_machine *self) {
     producer_attach(self);
 }
 
-static void on_cursor(struct broker_wait *wait, rt_err err) {
+static void on_cursor_opened(struct broker_wait *wait, rt_err err) {
     struct broker_machine *self = rt_container_of(wait, struct broker_machine, wait);
     if (!operation_end(self)) return;
     if (err) return broker_machine_stop(self, broker_reason_of(err), wait->why);
     log_open(self);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct broker_machine *self = rt_container_of(wait, struct broker_machine, wait);
     if (!operation_end(self)) return;
     if (err) return broker_machine_stop(self, broker_reason_of(err), wait->why);
@@ -366,7 +366,7 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (topic->admission.has_epoch)
         return broker_machine_fail(self, "The subscription __compaction of the topic was deleted");
     self->operations++;
-    self->wait = (struct broker_wait){.done = on_cursor};
+    self->wait = (struct broker_wait){.done = on_cursor_opened};
     broker_topic_subscribe(topic, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR),
                            broker_ledger_list_first(managed_ledger_spans(topic->log)), &self->wait);
 }
@@ -393,10 +393,10 @@ struct broker_machine *broker_machine_get(struct broker_machines *machines,
     HASH_ADD(hh, machines->items, partition, sizeof(self->partition), self);
     rt_list_init(&self->waiting);
     rt_list_init(&self->running);
-    rt_timer_init(&self->step, service->loop, step_fire, "broker.machine");
+    rt_timer_init(&self->step, service->loop, wake_fire, "broker.machine");
     broker_deadline_start(&self->deadline, service, 0, on_deadline);
     self->operations = 1;
-    self->wait = (struct broker_wait){.done = on_topic, .is_explicit = true};
+    self->wait = (struct broker_wait){.done = on_topic_loaded, .is_explicit = true};
     broker_topic_get(service->topics, partition, &self->wait, true);
     return self;
 }

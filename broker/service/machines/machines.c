@@ -36,7 +36,7 @@ static struct broker_machine *machine_find(const struct broker_machines *machine
     return machine;
 }
 
-static void route_arrive(struct rt_task *task) {
+static void on_route_arrived(struct rt_task *task) {
     static const struct broker_refusal absent = {BROKER_REASON_NOT_READY,
                                                  "The broker is starting or stopping"};
     static const struct broker_refusal unloaded = {BROKER_REASON_NOT_READY,
@@ -86,7 +86,7 @@ static void route_refuse(struct broker_machine_route *route, enum broker_reason 
 
 static void route_post(struct broker_machine_route *route) {
     route->destination = broker_service_of_topic(route->origin->service, &route->name);
-    rt_task_init(&route->task, route_arrive, "broker.machine_call");
+    rt_task_init(&route->task, on_route_arrived, "broker.machine_call");
     rt_post(route->destination->loop, &route->task);
 }
 
@@ -164,7 +164,7 @@ static struct broker_machine_route *route_new(struct broker_machines *machines,
     return route;
 }
 
-static void patrol_run(struct broker_machines *self);
+static void partitions_preload(struct broker_machines *self);
 
 static void on_counted(struct broker_partition_count *count, rt_err err) {
     struct broker_machines *self = rt_container_of(count, struct broker_machines, count);
@@ -181,7 +181,7 @@ static void on_counted(struct broker_partition_count *count, rt_err err) {
         else
             route_start_by_key(route);
     }
-    if (!err) patrol_run(self);
+    if (!err) partitions_preload(self);
     broker_machines_unref(self);
 }
 
@@ -209,7 +209,7 @@ struct patrol_call {
     struct broker_machines *machines;
 };
 
-static void on_patrolled(struct broker_machine_call *call, const struct broker_refusal *refusal,
+static void on_preloaded(struct broker_machine_call *call, const struct broker_refusal *refusal,
                          const struct broker_location *owner) {
     struct patrol_call *patrol = rt_container_of(call, struct patrol_call, call);
     (void)refusal;  // a machine that fails logs the reason, and the next round tries again
@@ -218,7 +218,7 @@ static void on_patrolled(struct broker_machine_call *call, const struct broker_r
     rt_free(patrol);
 }
 
-static bool needs_patrol(const struct broker_machines *self, uint32_t partition) {
+static bool needs_preload(const struct broker_machines *self, uint32_t partition) {
     const struct broker_machine *machine = machine_find(self, partition);
     struct broker_name name;
     struct rt_buf full = {0};
@@ -229,13 +229,13 @@ static bool needs_patrol(const struct broker_machines *self, uint32_t partition)
     return needs;
 }
 
-static void patrol_run(struct broker_machines *self) {
+static void partitions_preload(struct broker_machines *self) {
     if (broker_service_is_stopping(self->service) || !self->service->addresses || self->patrols)
         return;
     for (uint32_t partition = 0; partition < self->count.partitions; partition++) {
-        if (!needs_patrol(self, partition)) continue;
+        if (!needs_preload(self, partition)) continue;
         struct patrol_call *patrol = RT_NEW(struct patrol_call);
-        patrol->call.done = on_patrolled;
+        patrol->call.done = on_preloaded;
         patrol->call.partitions = self->count.partitions;
         patrol->machines = self;
         self->patrols++;
@@ -245,7 +245,7 @@ static void patrol_run(struct broker_machines *self) {
 
 // The number of partitions is read for each round: the topic may have been deleted, and created
 // again with another one.
-static void patrol_fire(struct rt_timer *timer) {
+static void preload_fire(struct rt_timer *timer) {
     struct broker_machines *self = rt_container_of(timer, struct broker_machines, patrol);
     if (broker_service_is_stopping(self->service)) return;
     rt_timer_at_tick(timer, PATROL_MS * RT_NS_PER_MS);
@@ -290,7 +290,7 @@ struct broker_machines *broker_machines_open(struct broker_service *service,
     self->hook.close = machines_close;
     broker_service_ref(service);
     broker_service_hook_add(service, &self->hook);
-    rt_timer_init(&self->patrol, service->loop, patrol_fire, "broker.machine_patrol");
+    rt_timer_init(&self->patrol, service->loop, preload_fire, "broker.machine_patrol");
     rt_timer_after(&self->patrol, 0);
     return self;
 }

@@ -68,7 +68,7 @@ static bool is_running(const struct broker_machine *machine) {
 // Returns whether the machine goes on.
 static bool operation_end(struct broker_machine *machine) {
     machine->operations--;
-    if (!is_running(machine)) broker_machine_step_later(machine);
+    if (!is_running(machine)) broker_machine_wake(machine);
     return is_running(machine);
 }
 

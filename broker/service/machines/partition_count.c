@@ -65,7 +65,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     record_read(self);
 }
 
-static void record_take(struct broker_partition_count *self) {
+static void record_apply(struct broker_partition_count *self) {
     struct rt_buf completed = {0};
     rt_err err = record_parse(self->op.data, &self->partitions, &completed);
     const struct rt_bytes record = rt_arena_copy(&self->arena, rt_buf_bytes(&completed));
@@ -86,7 +86,7 @@ static void topic_create(struct broker_partition_count *self) {
                        rt_bytes_of(record), on_written);
 }
 
-static void on_parent(struct meta_record_op *op, rt_err err);
+static void on_parent_created(struct meta_record_op *op, rt_err err);
 
 // Clusters that an old Pulsar has initialised lack pulsar/system, and an operator may have deleted
 // it.
@@ -101,10 +101,10 @@ static void parent_create(struct broker_partition_count *self) {
                              ? rt_arena_print(&self->arena, BROKER_FIRST_NAMESPACE, cluster)
                              : rt_arena_print(&self->arena, BROKER_FIRST_TENANT, cluster);
     meta_record_create(broker_service_records(self->service), &self->op, rt_bytes_of(path),
-                       rt_bytes_of(record), on_parent);
+                       rt_bytes_of(record), on_parent_created);
 }
 
-static void on_parent(struct meta_record_op *op, rt_err err) {
+static void on_parent_created(struct meta_record_op *op, rt_err err) {
     struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
     if (err && err != RT_EEXIST) return count_finish(self, err);
@@ -115,7 +115,7 @@ static void on_parent(struct meta_record_op *op, rt_err err) {
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
-    if (!err) return record_take(self);
+    if (!err) return record_apply(self);
     if (err != RT_ENOTFOUND) return count_finish(self, err);
     self->partitions = self->parents = 0;
     parent_create(self);

@@ -24,7 +24,7 @@ static void refuse_existing(struct manage_job *job) {
 
 // Adds the property that names the original in another cluster. Runs after the check that the
 // request has none of the broker's own properties.
-static void original_note(struct manage_job *job) {
+static void original_id_record(struct manage_job *job) {
     enum { ID_SIZE_MAX = 128 };
     struct broker_manage_request *request = job->request;
     if (!request->is_local || !request->key || strlen(request->key) > ID_SIZE_MAX) return;
@@ -56,15 +56,17 @@ static void log_create(struct manage_job *job) {
     if (manage_log_path(job, -1)) new_topics_create_log(job, properties, count, on_log_created);
 }
 
-static void owner_create(struct manage_job *job) {
+static void create_at_owner(struct manage_job *job) {
     manage_owner_hand_over(job, "PUT", job->request->is_local ? "?createLocalTopicOnly=true" : "",
                            job->request->value);
 }
 
 // A non-persistent topic has no record, so its owner loads it at once. Runs on the topic's loop.
 static void non_persistent_create(struct manage_job *job) {
-    static const struct topic_walk_plan plan = {
-        .each = topic_walk_next, .elsewhere = owner_create, .last = manage_finish, .creates = true};
+    static const struct topic_walk_plan plan = {.each = topic_walk_next,
+                                                .elsewhere = create_at_owner,
+                                                .last = manage_finish,
+                                                .creates = true};
     if (broker_topic_find(job->service->topics, job->name.full)) return refuse_existing(job);
     topic_walk_start(job, &plan);
 }
@@ -104,26 +106,27 @@ static void partitioned_topic_read(struct manage_job *job) {
 }
 
 static void plain_limit_check(struct manage_job *job) {
-    original_note(job);
+    original_id_record(job);
     new_topics_check_limit(job, 1, partitioned_topic_read);
 }
 
-static void plain_run(struct manage_job *job) {
+static void plain_create_run(struct manage_job *job) {
     if (!manage_settings_are_valid(job)) return;
     shadow_source_check(job, job->request->value, plain_limit_check);
 }
 
-const struct manage_operation manage_create = {plain_run, sizeof(struct new_topics_job),
+const struct manage_operation manage_create = {plain_create_run, sizeof(struct new_topics_job),
                                                name_is_free};
 
 // A PARTITIONED TOPIC: the record, then the logs, then the other clusters
 
-static void missing_create(struct manage_job *job, manage_fn *next);
+static void missing_logs_create(struct manage_job *job, manage_fn *next);
 
 // If another cluster passes the request on, it may have made the record in a store that both use.
 static void on_record_created(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_EEXIST && job->request->is_local) return missing_create(job, refuse_existing);
+    if (err == RT_EEXIST && job->request->is_local)
+        return missing_logs_create(job, refuse_existing);
     if (err == RT_EEXIST) return refuse_existing(job);
     if (err) return broker_steps_refuse_err(steps, err, "Namespace not found");
     new_topics_create_logs(job, new_topics_of(job)->shadow_source ? manage_finish
@@ -138,7 +141,7 @@ static void on_plain_topic(struct broker_steps *steps, rt_err err) {
     json_t *record =
         json_pack("{s:I, s:b}", "partitions", (json_int_t)job->partitions, "deleted", 0);
     if (json_is_object(properties)) json_object_set(record, "properties", properties);
-    new_topics_note_source(job, properties);
+    new_topics_record_source(job, properties);
     struct rt_buf text = {0};
     rt_json_print(record, &text);
     json_decref(record);
@@ -152,11 +155,11 @@ static void plain_topic_read(struct manage_job *job) {
 }
 
 static void partitioned_limit_check(struct manage_job *job) {
-    original_note(job);
+    original_id_record(job);
     new_topics_check_limit(job, job->partitions, plain_topic_read);
 }
 
-static void partitioned_run(struct manage_job *job) {
+static void partitioned_create_run(struct manage_job *job) {
     int64_t count = job->request->partitions;
     if (!new_topics_name_fits(job) || !manage_settings_are_valid(job)) return;
     if (count <= 0)
@@ -171,7 +174,7 @@ static void partitioned_run(struct manage_job *job) {
 }
 
 const struct manage_operation manage_create_partitioned = {
-    partitioned_run, sizeof(struct new_topics_job), name_is_free};
+    partitioned_create_run, sizeof(struct new_topics_job), name_is_free};
 
 // MISSING PARTITIONS
 
@@ -185,19 +188,19 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     json_t *record = broker_steps_record(steps);
     if (!record) return;
     job->partitions = whole.count;
-    new_topics_note_source(job, json_object_get(record, "properties"));
+    new_topics_record_source(job, json_object_get(record, "properties"));
     json_decref(record);
     new_topics_create_logs(job, job->then);
 }
 
-static void missing_create(struct manage_job *job, manage_fn *next) {
+static void missing_logs_create(struct manage_job *job, manage_fn *next) {
     job->then = next;
     if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
 }
 
-static void missing_run(struct manage_job *job) {
-    missing_create(job, manage_finish);
+static void missing_create_run(struct manage_job *job) {
+    missing_logs_create(job, manage_finish);
 }
 
-const struct manage_operation manage_create_missing = {missing_run, sizeof(struct new_topics_job),
-                                                       NULL};
+const struct manage_operation manage_create_missing = {missing_create_run,
+                                                       sizeof(struct new_topics_job), NULL};

@@ -92,7 +92,7 @@ static void plain_delete(struct manage_job *job) {
         return manage_refuse(job, BROKER_MANAGE_IN_USE, BROKER_QUEUE_REFUSAL ", or use force");
     if (broker_topic_is_used(job->topic) && !job->request->is_forced) return refuse_used(job);
     if (is_held(job->topic) && !job->request->is_forced) return refuse_held(job);
-    if (job->request->only_if_empty && !emptiness_holds(job)) return;
+    if (job->request->only_if_empty && !emptiness_verify(job)) return;
     if (job->request->is_dry_run) return manage_finish(job);
     topic_walk_delete(job);
 }
@@ -122,7 +122,7 @@ static bool whole_needs_partition(const struct manage_job *job) {
 
 // Refuses to delete a single partition of a topic with offsets: it would come back with offset 0,
 // and groups would skip its new messages.
-static void on_whole(struct broker_steps *steps, rt_err err) {
+static void on_partitions_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     if (err || !whole_needs_partition(job)) return topic_walk_start(job, &plain_plan);
@@ -132,7 +132,7 @@ static void on_whole(struct broker_steps *steps, rt_err err) {
                              "delete the whole topic.",
                              job->full);
     deletion_of(job)->is_whole_current = true;  // another broker may just have marked it as deleted
-    broker_steps_read_current(steps, on_whole);
+    broker_steps_read_current(steps, on_partitions_read);
 }
 
 // With `only_if_empty` the owner announces the deletion, as the mark of a partitioned topic does.
@@ -167,16 +167,18 @@ static void on_announced(struct broker_steps *steps, rt_err err) {
     emptiness_check_staging_topics(job, announced_delete);
 }
 
-static void announce(struct manage_job *job) {
+static void deletion_announce(struct manage_job *job) {
     emptiness_announce(job, on_announced);
 }
 
 static void single_delete(struct manage_job *job) {
-    static const struct topic_walk_plan owner_plan = {
-        .each = topic_walk_next, .elsewhere = plain_hand_over, .last = announce, .deletes = true};
+    static const struct topic_walk_plan owner_plan = {.each = topic_walk_next,
+                                                      .elsewhere = plain_hand_over,
+                                                      .last = deletion_announce,
+                                                      .deletes = true};
     if (job->name.partition < 0)
         return topic_walk_start(job, job->request->only_if_empty ? &owner_plan : &plain_plan);
-    if (manage_whole_path(job)) broker_steps_read(&job->steps, on_whole);
+    if (manage_whole_path(job)) broker_steps_read(&job->steps, on_partitions_read);
 }
 
 // THE PARTITIONS: those of this broker in parallel, then the others, then the record
@@ -210,7 +212,7 @@ static void on_remote_deleted(struct manage_job *job) {
 static void remote_partition_delete(struct manage_job *job) {
     const struct manage_peer_call call = {
         .method = "DELETE", .partition = job->at, .rest = force_query(job), .is_for_caller = true};
-    manage_owner_ask(job, &call, on_remote_deleted);
+    manage_owner_request(job, &call, on_remote_deleted);
 }
 
 static void on_own_deleted(struct bulk_end *bulk) {
@@ -255,7 +257,7 @@ static void empty_partitions_delete(struct manage_job *job) {
 
 // THE MARK in the record
 
-static bool is_meant(struct manage_job *job, const json_t *record) {
+static bool is_intended_topic(struct manage_job *job, const json_t *record) {
     json_t *identity =
         broker_topic_identity(json_object_get(record, "properties"), job->steps.record.made_ms,
                               broker_service_cluster(job->service));
@@ -269,7 +271,7 @@ static const char *made_ms_of(struct manage_job *job) {
 }
 
 static bool mark_set(struct broker_steps *steps, json_t *record) {
-    if (!is_meant(manage_job_of(steps), record)) {
+    if (!is_intended_topic(manage_job_of(steps), record)) {
         broker_steps_refuse(steps, BROKER_MANAGE_EXISTS, "Another topic has the name now");
         return false;
     }
@@ -292,7 +294,7 @@ static void on_unmarked(struct broker_steps *steps, rt_err err) {
     manage_finish(manage_job_of(steps));
 }
 
-static void unmark(struct manage_job *job) {
+static void deleted_unmark(struct manage_job *job) {
     if (manage_partitions_path(job))
         broker_steps_update(&job->steps, mark_clear, false, on_unmarked);
 }
@@ -315,7 +317,7 @@ static void refuse_unpartitioned(struct manage_job *job) {
 static void on_marked(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ENOTFOUND) return refuse_unpartitioned(job);
-    job->undo = unmark;  // also after an error: the record may have been written
+    job->undo = deleted_unmark;  // also after an error: the record may have been written
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     if (!job->partitions) return record_delete(job);
     if (job->request->only_if_empty)
@@ -325,7 +327,7 @@ static void on_marked(struct broker_steps *steps, rt_err err) {
     partitions_delete(job);
 }
 
-static void mark(struct manage_job *job) {
+static void deleted_mark(struct manage_job *job) {
     if (job->request->is_dry_run) return manage_finish(job);
     if (manage_partitions_path(job)) broker_steps_update(&job->steps, mark_set, false, on_marked);
 }
@@ -349,13 +351,14 @@ static void on_cursors(struct broker_steps *steps, rt_err err) {
 static void next_cursors_list(struct manage_job *job) {
     struct deletion *deletion = deletion_of(job);
     if (deletion->listed == job->partitions || !job->name.is_persistent)
-        return job->request->only_if_empty ? emptiness_check_partitions(job, mark) : mark(job);
+        return job->request->only_if_empty ? emptiness_check_partitions(job, deleted_mark)
+                                           : deleted_mark(job);
     if (manage_log_path(job, deletion->listed++)) broker_steps_list(&job->steps, on_cursors);
 }
 
 // ASKING whether a partition is in use: first the topics of this broker, then the other owners
 
-static void next_owner_ask(struct manage_job *job);
+static void next_owner_query(struct manage_job *job);
 
 static bool has_clients(const json_t *stats) {
     json_t *subscriptions = json_object_get(stats, "subscriptions"), *item;
@@ -371,30 +374,31 @@ static void on_stats(struct manage_job *job) {
     if (!manage_owner_stats(job, &stats)) return;
     deletion_of(job)->is_used |= has_clients(stats);
     json_decref(stats);
-    next_owner_ask(job);
+    next_owner_query(job);
 }
 
-static void stats_ask(struct manage_job *job) {
+static void stats_request(struct manage_job *job) {
     const struct manage_peer_call call = {
         .method = "GET", .partition = job->at - 1, .rest = "/stats"};
-    manage_owner_ask(job, &call, on_stats);
+    manage_owner_request(job, &call, on_stats);
 }
 
 // Skips the partitions of this broker in a loop, since there may be very many.
-static void next_owner_ask(struct manage_job *job) {
+static void next_owner_query(struct manage_job *job) {
     struct deletion *deletion = deletion_of(job);
     while (job->at < job->partitions && !deletion->is_used) {
         if (!manage_partition_name(job, job->at++, &deletion->partition))
             return manage_refuse(job, BROKER_MANAGE_BAD_NAME, "Topic name is not valid");
         if (!manage_owner_is_self(job, &deletion->partition))
-            return manage_owner_find(job, &deletion->partition, true, next_owner_ask, stats_ask);
+            return manage_owner_find(job, &deletion->partition, true, next_owner_query,
+                                     stats_request);
     }
     if (deletion->is_replicated) return refuse_replicated(job);
     if (deletion->is_used) return refuse_used(job);
     next_cursors_list(job);
 }
 
-static void partition_look(struct broker_topic *topic, void *context) {
+static void partition_inspect(struct broker_topic *topic, void *context) {
     struct manage_job *job = context;
     struct deletion *deletion = deletion_of(job);
     if (rt_bytes_equal(topic->name.full, job->name.full)) return;
@@ -402,8 +406,8 @@ static void partition_look(struct broker_topic *topic, void *context) {
     deletion->is_replicated |= bulk_topic_is_replicated(topic);
 }
 
-static void loaded_partitions_look(struct manage_job *job) {
-    broker_topics_visit_partitions(job->service->topics, job->name.full, partition_look, job);
+static void loaded_partitions_inspect(struct manage_job *job) {
+    broker_topics_visit_partitions(job->service->topics, job->name.full, partition_inspect, job);
 }
 
 // STARTING
@@ -422,9 +426,9 @@ static void on_record(struct broker_steps *steps, rt_err err) {
                              "call delete-partitioned-topic.",
                              job->full);
     if (err) return refuse_unpartitioned(job);
-    if (job->request->is_forced) return mark(job);
+    if (job->request->is_forced) return deleted_mark(job);
     job->partitions = whole.count;
-    manage_visit_all(job, loaded_partitions_look, next_owner_ask);
+    manage_visit_all(job, loaded_partitions_inspect, next_owner_query);
 }
 
 // This cluster's copy of a shared store may not have the deletion mark yet.
@@ -461,7 +465,8 @@ static void deletion_begin(struct manage_job *job) {
     deletion_of(job)->doubts_absence =
         !broker_partitions_are_current(broker_service_records(job->service));
     if (!request->is_dry_run) job->undo = on_refused;
-    if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced) return mark(job);
+    if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced)
+        return deleted_mark(job);
     if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
 }
 

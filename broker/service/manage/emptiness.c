@@ -6,11 +6,11 @@
 #include "broker/service/manage/topic_walk.h"
 #include "broker/storage/log/managed_stats.h"
 
-static void refuse_filled(struct manage_job *job) {
+static void refuse_not_empty(struct manage_job *job) {
     manage_refuse(job, BROKER_MANAGE_IN_USE, "The topic has messages");
 }
 
-bool emptiness_holds(struct manage_job *job) {
+bool emptiness_verify(struct manage_job *job) {
     const struct broker_topic *topic = job->topic;
     if (!topic->log) return true;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
@@ -20,14 +20,14 @@ bool emptiness_holds(struct manage_job *job) {
     const bool is_empty = broker_ledger_list_first(spans) == broker_ledger_list_last(spans) &&
                           !stats.pending_adds &&
                           (compacted.ledger < 0 || !compacted.ledger_entries);
-    if (!is_empty) refuse_filled(job);
+    if (!is_empty) refuse_not_empty(job);
     return is_empty;
 }
 
 // PARTITIONS
 
-static void own_look(struct manage_job *job) {
-    if (emptiness_holds(job)) topic_walk_next(job);
+static void local_check(struct manage_job *job) {
+    if (emptiness_verify(job)) topic_walk_next(job);
 }
 
 static void on_internals(struct manage_job *job) {
@@ -37,18 +37,18 @@ static void on_internals(struct manage_job *job) {
     const bool has_entries = json_integer_value(json_object_get(stats, "numberOfEntries")) > 0 ||
                              json_integer_value(json_object_get(compacted, "entries")) > 0;
     json_decref(stats);
-    (has_entries ? refuse_filled : topic_walk_next)(job);
+    (has_entries ? refuse_not_empty : topic_walk_next)(job);
 }
 
-static void owner_ask(struct manage_job *job) {
+static void owner_query(struct manage_job *job) {
     const struct manage_peer_call call = {
         .method = "GET", .partition = job->at, .rest = "/internalStats"};
-    manage_owner_ask(job, &call, on_internals);
+    manage_owner_request(job, &call, on_internals);
 }
 
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next) {
     const struct topic_walk_plan plan = {
-        .each = own_look, .elsewhere = owner_ask, .last = next, .is_side_by_side = true};
+        .each = local_check, .elsewhere = owner_query, .last = next, .is_side_by_side = true};
     topic_walk_start(job, &plan);
 }
 

@@ -6,7 +6,7 @@
 
 // Refuses the job, and returns false, if job->topic stores an entry or is about to. The result
 // holds only during this turn of the topic's loop.
-bool emptiness_holds(struct manage_job *job);
+bool emptiness_verify(struct manage_job *job);
 // Checks that each of job->partitions is empty. Changes nothing.
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
 // Refuses a topic that has a staging topic (broker/names/staging_topics.h).

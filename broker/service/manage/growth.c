@@ -209,21 +209,21 @@ static void remote_properties_copy(struct manage_job *job, const json_t *item) {
         .rest = rt_arena_print(job->arena, "/subscription/%s/properties",
                                manage_encode_subscription(job, name)),
         .body = json_object_get(item, "properties")};
-    manage_owner_ask(job, &call, on_remote_properties);
+    manage_owner_request(job, &call, on_remote_properties);
 }
 
-static bool answer_has(const struct broker_peer_request *peer, const char *text) {
+static bool reply_contains(const struct broker_peer_request *peer, const char *text) {
     return peer->body.size && memmem(peer->body.data, peer->body.size, text, strlen(text));
 }
 
 static void on_remote_subscribed(struct manage_job *job) {
     const struct broker_peer_request *peer = &job->peer;
     // Apache's brokers load no partition beyond the stored number, so the second walk visits all.
-    if (growth_of(job)->is_preparing && answer_has(peer, "Illegal topic partition name")) {
+    if (growth_of(job)->is_preparing && reply_contains(peer, "Illegal topic partition name")) {
         growth_of(job)->prepared.size = 0;
         return topic_walk_next(job);
     }
-    bool existed = peer->status == 409 && answer_has(peer, "already exists");
+    bool existed = peer->status == 409 && reply_contains(peer, "already exists");
     if (!broker_peer_is_ok(peer) && !existed) return manage_owner_refuse(job);
     const json_t *item = json_array_get(job->scratch, growth_of(job)->subscribed - 1);
     // Apache's brokers and earlier releases ignore newPartition.
@@ -248,7 +248,7 @@ static void remote_subscribe_next(struct manage_job *job) {
         .rest = rt_arena_print(job->arena, "/subscription/%s%s",
                                manage_encode_subscription(job, name), query),
         .body = body};
-    manage_owner_ask(job, &call, on_remote_subscribed);
+    manage_owner_request(job, &call, on_remote_subscribed);
     json_decref(body);
 }
 
@@ -257,7 +257,7 @@ static void remote_partition_visit(struct manage_job *job) {
         .method = "GET", .partition = 0, .rest = "/stats"};
     growth_of(job)->subscribed = 0;
     if (job->at > 0) return remote_subscribe_next(job);
-    manage_owner_ask(job, &stats, on_remote_stats);
+    manage_owner_request(job, &stats, on_remote_stats);
 }
 
 // THE PREPARATION, then the record, the second walk and the other clusters
@@ -315,7 +315,7 @@ static void subscriptions_copy(struct manage_job *job) {
 
 // Records the growth in the record, so that added partitions take missing subscriptions themselves
 // (broker/parts/added_partition.c), and a deletion finds the partitions of a failed growth.
-static void preparation_note(json_t *record, struct broker_partitions whole, json_int_t wanted) {
+static void preparation_record(json_t *record, struct broker_partitions whole, json_int_t wanted) {
     if (!whole.added_from)
         json_object_set_new(record, BROKER_PARTITIONS_ADDED_FROM, json_integer(whole.count));
     if (wanted > whole.prepared)
@@ -330,12 +330,12 @@ static bool count_change(struct broker_steps *steps, json_t *record) {
     json_int_t stored = json_integer_value(json_object_get(record, "partitions"));
     const struct broker_partitions whole = broker_partitions_read(steps->record.data);
     if (!new_topics_may_add_to(job, whole)) return false;
-    new_topics_note_source(job, json_object_get(record, "properties"));
+    new_topics_record_source(job, json_object_get(record, "properties"));
     if (!growth_of(job)->is_preparing) {
         growth_of(job)->first_new =
             wanted > stored && job->name.is_persistent ? (uint32_t)stored : 0;
         if (growth_of(job)->first_new) {
-            preparation_note(record, whole, wanted);
+            preparation_record(record, whole, wanted);
             return true;
         }
     }
@@ -384,7 +384,7 @@ static void on_new_log(struct broker_steps *steps, rt_err err) {
 // Returns whether GROWTHS_MAX growths of the topic are already running. The replicator of each new
 // partition in another cluster asks until it sees the number; if all these requests ran, the work
 // would grow with the square of the partitions.
-static bool is_surplus(const struct manage_job *job) {
+static bool has_too_many_growths(const struct manage_job *job) {
     enum { GROWTHS_MAX = 4 };
     unsigned count = 0;
     if (!job->request->is_local) return false;
@@ -419,7 +419,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     uint32_t stored = broker_partitions_read(steps->record.data).count;
     if (job->request->partitions <= stored)
         return (job->request->key ? manage_finish : count_write)(job);
-    if (is_surplus(job))
+    if (has_too_many_growths(job))
         return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE,
                              "Other calls are adding partitions to the topic. Try again later");
     growth_of(job)->is_adding = true;

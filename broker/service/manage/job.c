@@ -27,17 +27,17 @@ void manage_visit_first(struct manage_job *job, manage_fn *arrived) {
     manage_visit(job, job->service->all[0], arrived);
 }
 
-static void loop_visited(struct manage_job *job) {
+static void on_loop_visited(struct manage_job *job) {
     const struct broker_service *service = job->service;
     job->each_loop(job);
     if (service->index + 1 == service->count) return manage_visit_first(job, job->after_loops);
-    manage_visit(job, service->all[service->index + 1], loop_visited);
+    manage_visit(job, service->all[service->index + 1], on_loop_visited);
 }
 
 void manage_visit_all(struct manage_job *job, manage_fn *each, manage_fn *then) {
     job->each_loop = each;
     job->after_loops = then;
-    manage_visit_first(job, loop_visited);
+    manage_visit_first(job, on_loop_visited);
 }
 
 void manage_yield(struct manage_job *job, manage_fn *next) {
@@ -64,7 +64,7 @@ static void on_returned(struct rt_task *task) {
 
 // Reports the job's change for replication. A replicator that sets its source's retention on a copy
 // does not count as a user's change.
-static void change_note(struct manage_job *job) {
+static void change_notify(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
     const enum broker_manage_action action = request->action;
     const struct rt_bytes all = RT_BYTES_LITERAL("");
@@ -91,7 +91,7 @@ static void job_end(struct manage_job *job) {
     if (job->branch) return manage_yield(job, branch_end);
     job->undo = NULL;
     if (undo) return undo(job);
-    change_note(job);
+    change_notify(job);
     json_decref(job->scratch);
     rt_list_remove(&job->link);
     rt_task_init(&job->travel, on_returned, "manage.done");

@@ -43,15 +43,15 @@ const struct manage_operation manage_list_namespaces = {.run = list_run};
 
 // CREATING AND DELETING
 
-static void on_answer(struct manage_job *job) {
+static void on_reply(struct manage_job *job) {
     if (broker_peer_is_ok(&job->peer)) return manage_finish(job);
     manage_owner_refuse(job);
 }
 
-static void namespace_ask(struct manage_job *job, const char *method, manage_fn *answered) {
+static void namespace_request(struct manage_job *job, const char *method, manage_fn *answered) {
     const struct manage_peer_call call = {
         .method = method, .partition = -1, .rest = "", .is_for_caller = true};
-    manage_owner_ask(job, &call, answered);
+    manage_owner_request(job, &call, answered);
 }
 
 // Status 409 means that another request has created the tenant meanwhile.
@@ -59,7 +59,7 @@ static void on_tenant_created(struct manage_job *job) {
     const char *why;
     if (!broker_peer_is_ok(&job->peer) && broker_peer_refusal(&job->peer, &why) != 409)
         return manage_owner_refuse(job);
-    namespace_ask(job, "PUT", on_answer);
+    namespace_request(job, "PUT", on_reply);
 }
 
 // Status 404 means that the tenant is missing. It is created without an administrator, and may use
@@ -68,7 +68,7 @@ static void on_first_creation(struct manage_job *job) {
     const char *why;
     if (broker_peer_is_ok(&job->peer) || !job->is_superuser ||
         broker_peer_refusal(&job->peer, &why) != 404)
-        return on_answer(job);
+        return on_reply(job);
     json_t *tenant = json_pack("{s:[], s:[s]}", "adminRoles", "allowedClusters",
                                broker_service_cluster(job->service));
     const struct manage_peer_call call = {
@@ -78,7 +78,7 @@ static void on_first_creation(struct manage_job *job) {
         .rest = "",
         .body = tenant,
         .is_for_caller = true};
-    manage_owner_ask(job, &call, on_tenant_created);
+    manage_owner_request(job, &call, on_tenant_created);
     json_decref(tenant);
 }
 
@@ -88,7 +88,7 @@ static void change_run(struct manage_job *job) {
     if (!job->owner_urls.web)
         return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The broker is starting");
     if (manage_namespace_path(job))
-        namespace_ask(job, creates ? "PUT" : "DELETE", creates ? on_first_creation : on_answer);
+        namespace_request(job, creates ? "PUT" : "DELETE", creates ? on_first_creation : on_reply);
 }
 
 const struct manage_operation manage_change_namespace = {.run = change_run};

@@ -38,14 +38,14 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
                   why);
 }
 
-static void room_claim(struct manage_job *job) {
+static void topic_quota_claim(struct manage_job *job) {
     broker_tenant_claim_topics(job->service->loop, job->name.tenant, new_topics_of(job)->added,
                                job->steps.is_stopping, job, on_claimed);
 }
 
 static void on_existing(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ENOTFOUND) return room_claim(job);
+    if (err == RT_ENOTFOUND) return topic_quota_claim(job);
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     job->then(job);
 }
@@ -54,7 +54,7 @@ static void tenant_limit_check(struct manage_job *job) {
     const enum broker_manage_action action = job->request->action;
     if (!broker_tenant_limits_topics(job->service->loop, &job->name)) return job->then(job);
     if (action != BROKER_MANAGE_CREATE && action != BROKER_MANAGE_CREATE_PARTITIONED)
-        return room_claim(job);
+        return topic_quota_claim(job);
     bool is_plain = action == BROKER_MANAGE_CREATE && job->name.partition < 0;
     if (is_plain ? manage_log_path(job, -1) : manage_whole_path(job))
         broker_steps_read(&job->steps, on_existing);
@@ -108,7 +108,7 @@ void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *n
 // THE LOGS OF PARTITIONS. The log of a shadow topic's partition names the partition that it
 // follows.
 
-void new_topics_note_source(struct manage_job *job, const json_t *properties) {
+void new_topics_record_source(struct manage_job *job, const json_t *properties) {
     const char *source = json_string_value(json_object_get(properties, BROKER_SHADOW_SOURCE));
     const char *role = json_string_value(json_object_get(properties, BROKER_SHADOW_ROLE));
     if (role) new_topics_of(job)->shadow_role = rt_arena_text(job->arena, rt_bytes_of(role));

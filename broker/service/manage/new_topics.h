@@ -28,7 +28,7 @@ uint32_t new_topics_partitions_max(const struct manage_job *job);
 // topics, else refuses the job. Each partition counts.
 void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *next);
 // Notes the source of a shadow topic from the properties of its partitioned topic.
-void new_topics_note_source(struct manage_job *job, const json_t *properties);
+void new_topics_record_source(struct manage_job *job, const json_t *properties);
 // Creates an empty log for each of job->partitions that has none.
 void new_topics_create_logs(struct manage_job *job, manage_fn *next);
 // Creates the record at the path of the steps: a log without ledgers that has these properties.

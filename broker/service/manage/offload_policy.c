@@ -28,14 +28,14 @@ static const struct broker_value_shape *shape_of(const char *name) {
     return has_ending(name, texts) ? &broker_value_text : NULL;
 }
 
-static bool members_take(struct manage_job *job, json_t *policy) {
+static bool members_normalize(struct manage_job *job, json_t *policy) {
     const char *name;
     json_t *given;
     json_object_foreach(policy, name, given) {
         const struct broker_value_shape *shape = shape_of(name);
         struct rt_why why = {{0}};
         if (!shape || json_is_null(given)) continue;
-        json_t *value = broker_value_shape_take(shape, given, &why);
+        json_t *value = broker_value_shape_parse(shape, given, &why);
         if (!value) {
             manage_refuse(job, BROKER_MANAGE_MALFORMED, "%s: %s", name, why.text);
             return false;
@@ -47,7 +47,7 @@ static bool members_take(struct manage_job *job, json_t *policy) {
 
 // Converts the read priority to the enum name that the events of topic policies have, since they do
 // not take the spelling of broker.conf.
-static bool priority_take(struct manage_job *job, json_t *policy) {
+static bool priority_normalize(struct manage_job *job, json_t *policy) {
     static const char member[] = "managedLedgerOffloadedReadPriority";
     static const char *const names[][2] = {{"BOOKKEEPER_FIRST", "bookkeeper-first"},
                                            {"TIERED_STORAGE_FIRST", "tiered-storage-first"}};
@@ -65,7 +65,7 @@ static bool priority_take(struct manage_job *job, json_t *policy) {
 
 // The threshold may have the name that it has in broker.conf. Clients written in Go send 0 or -1
 // there if they do not set it.
-static void threshold_take(json_t *policy) {
+static void threshold_normalize(json_t *policy) {
     static const char member[] = "managedLedgerOffloadThresholdInBytes";
     json_t *given = json_object_get(policy, "managedLedgerOffloadAutoTriggerSizeThresholdBytes");
     if (json_integer_value(given) > 0 && !json_object_get(policy, member))
@@ -130,11 +130,12 @@ static bool place_is_usable(struct manage_job *job, const json_t *policy) {
     return false;
 }
 
-bool offload_policy_take(struct manage_job *job, json_t *policy) {
-    if (!members_take(job, policy) || !priority_take(job, policy) || !names_a_store(job, policy) ||
-        !place_is_listed(job, policy) || !place_is_usable(job, policy))
+bool offload_policy_normalize(struct manage_job *job, json_t *policy) {
+    if (!members_normalize(job, policy) || !priority_normalize(job, policy) ||
+        !names_a_store(job, policy) || !place_is_listed(job, policy) ||
+        !place_is_usable(job, policy))
         return false;
-    threshold_take(policy);
+    threshold_normalize(policy);
     if (json_object_size(json_object_get(policy, "managedLedgerExtraConfigurations")))
         rt_log_warn("offload",
                     "managedLedgerExtraConfigurations of a policy is stored, and only Pulsar's "

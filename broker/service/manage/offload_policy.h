@@ -5,6 +5,6 @@
 #include "broker/service/manage/operations.h"
 
 // Brings the members into the form that is stored. Returns false after refusing the job.
-bool offload_policy_take(struct manage_job *job, json_t *policy);
+bool offload_policy_normalize(struct manage_job *job, json_t *policy);
 
 #endif

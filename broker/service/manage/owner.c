@@ -8,7 +8,7 @@
 bool manage_owner_is_self(const struct manage_job *job, const struct broker_name *name) {
     struct broker_ask ask = {0};
     if (!broker_owner_matters(name)) return true;
-    broker_ask_topic(&ask, name);
+    broker_ask_set_topic(&ask, name);
     return broker_owners_have(job->service->topics->owners, job->service->loop, &ask);
 }
 
@@ -36,7 +36,7 @@ void manage_owner_find(struct manage_job *job, const struct broker_name *name, b
     job->ask = (struct broker_ask){.done = on_owner,
                                    .only_looks = only_looks,
                                    .is_authoritative = job->request->is_authoritative};
-    broker_ask_topic(&job->ask, name);
+    broker_ask_set_topic(&job->ask, name);
     broker_owners_ask(job->service->topics->owners, job->service->loop, &job->ask);
 }
 
@@ -81,8 +81,8 @@ static struct rt_bytes body_print(struct manage_job *job, const json_t *body) {
     return kept;
 }
 
-void manage_owner_ask(struct manage_job *job, const struct manage_peer_call *call,
-                      manage_fn *answered) {
+void manage_owner_request(struct manage_job *job, const struct manage_peer_call *call,
+                          manage_fn *answered) {
     const struct broker_peer_client *peers = &job->management->peers;
     const char *partition = call->partition < 0 ? ""
                                                 : rt_arena_print(job->arena, "-partition-%lld",
@@ -162,5 +162,5 @@ void manage_owner_hand_over(struct manage_job *job, const char *method, const ch
                            job->owner_is_certain ? "true" : "false"),
         .body = body,
         .is_for_caller = true};
-    manage_owner_ask(job, &call, on_handed_over);
+    manage_owner_request(job, &call, on_handed_over);
 }

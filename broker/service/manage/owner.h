@@ -25,8 +25,8 @@ struct manage_peer_call {
     bool is_for_caller;
 };
 // `answered` finds status and body in job->peer. Redirects are followed.
-void manage_owner_ask(struct manage_job *job, const struct manage_peer_call *call,
-                      manage_fn *answered);
+void manage_owner_request(struct manage_job *job, const struct manage_peer_call *call,
+                          manage_fn *answered);
 // Refuses the job with the status and the reason of the answer.
 void manage_owner_refuse(struct manage_job *job);
 // Refuses the job, and returns false, if the reply is neither a success with JSON nor 404. `answer`

@@ -32,7 +32,7 @@ bool policy_check_is_permitted(const struct manage_job *job, const struct broker
     return is_permitted(job, policy, POLICY_OF_TOPIC);
 }
 
-static bool right_check(struct manage_job *job, const struct broker_policy *policy) {
+static bool permission_check(struct manage_job *job, const struct broker_policy *policy) {
     if (is_permitted(job, policy, job->policy_check->way)) return true;
     manage_refuse_non_superuser(job);
     return false;
@@ -81,7 +81,8 @@ static bool limits_check(struct manage_job *job, const struct broker_policy *pol
         manage_refuse(job, BROKER_MANAGE_MALFORMED, "Entry filter '%s' not found",
                       filters);  // this broker has none
     else
-        return policy->concerns != BROKER_POLICY_OFFLOAD_PLACE || offload_policy_take(job, value);
+        return policy->concerns != BROKER_POLICY_OFFLOAD_PLACE ||
+               offload_policy_normalize(job, value);
     return false;
 }
 
@@ -94,8 +95,8 @@ static void quota_complete(json_t *quota) {
     json_object_set_new(quota, "limitSize", size);
 }
 
-static void names_note(struct policy_check *check, const struct broker_policy *policy,
-                       const json_t *value) {
+static void names_collect(struct policy_check *check, const struct broker_policy *policy,
+                          const json_t *value) {
     if (policy->concerns == BROKER_POLICY_CLUSTERS) check->clusters[0] = value;
     if (policy->concerns == BROKER_POLICY_ALLOWED_CLUSTERS) check->clusters[1] = value;
     if (policy->concerns == BROKER_POLICY_GROUP && json_string_length(value))
@@ -106,7 +107,7 @@ static void names_note(struct policy_check *check, const struct broker_policy *p
 static json_t *value_check(struct manage_job *job, const struct broker_policy *policy,
                            const json_t *given) {
     struct rt_why why = {{0}};
-    json_t *value = broker_value_shape_take(policy->value, given, &why);
+    json_t *value = broker_value_shape_parse(policy->value, given, &why);
     if (!value) {
         int status = broker_value_shape_status(policy->value, given);
         value_refuse(job, policy, broker_manage_error_of_status(status), why.text);
@@ -124,14 +125,14 @@ static json_t *value_check(struct manage_job *job, const struct broker_policy *p
         return NULL;
     }
     if (policy->value == &broker_value_quota) quota_complete(value);
-    names_note(job->policy_check, policy, value);
+    names_collect(job->policy_check, policy, value);
     return value;
 }
 
 // NAMES in the values: the tenant's clusters, existing clusters, the resource group, and for a
 // topic what its namespace allows
 
-static void on_space(struct broker_steps *steps, rt_err err) {
+static void on_namespace(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     const struct policy_check *check = job->policy_check;
     if (err == RT_ENOTFOUND) return check->next(job);  // the topic is not found either
@@ -147,11 +148,11 @@ static void on_space(struct broker_steps *steps, rt_err err) {
     json_decref(record);
 }
 
-static void space_check(struct manage_job *job) {
+static void namespace_check(struct manage_job *job) {
     const struct policy_check *check = job->policy_check;
     if (check->way != POLICY_OF_TOPIC || (!check->clusters[0] && !check->overridden))
         return check->next(job);
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_space);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
 }
 
 static void on_group(struct broker_steps *steps, rt_err err) {
@@ -159,12 +160,12 @@ static void on_group(struct broker_steps *steps, rt_err err) {
     if (err == RT_ENOTFOUND)
         return manage_refuse(job, BROKER_MANAGE_INVALID, "ResourceGroup does not exist");
     if (err) return broker_steps_refuse_err(steps, err, NULL);
-    space_check(job);
+    namespace_check(job);
 }
 
 static void group_check(struct manage_job *job) {
     const char *group = job->policy_check->group;
-    if (!group) return space_check(job);
+    if (!group) return namespace_check(job);
     if (broker_steps_path(&job->steps, "/admin/resourcegroups/%s", group))
         broker_steps_read(&job->steps, on_group);
 }
@@ -226,16 +227,16 @@ static void names_check(struct manage_job *job) {
 
 // ONE POLICY
 
-static void begin(struct manage_job *job, enum policy_way way, manage_fn *next) {
+static void check_begin(struct manage_job *job, enum policy_way way, manage_fn *next) {
     job->policy_check = rt_arena_zero(job->arena, 1, sizeof(struct policy_check));
     job->policy_check->way = way;
     job->policy_check->next = next;
 }
 
-static void one_check(struct manage_job *job, const struct broker_policy *policy,
-                      enum policy_way way, manage_fn *next) {
-    begin(job, way, next);
-    if (!right_check(job, policy)) return;
+static void one_policy_check(struct manage_job *job, const struct broker_policy *policy,
+                             enum policy_way way, manage_fn *next) {
+    check_begin(job, way, next);
+    if (!permission_check(job, policy)) return;
     if (policy->reserved != BROKER_POLICY_OPEN && !job->is_superuser)
         job->policy_check->overridden = policy;
     if (job->request->value) {
@@ -249,7 +250,7 @@ static void one_check(struct manage_job *job, const struct broker_policy *policy
 
 void policy_check_topic(struct manage_job *job, const struct broker_policy *policy,
                         manage_fn *next) {
-    one_check(job, policy, POLICY_OF_TOPIC, next);
+    one_policy_check(job, policy, POLICY_OF_TOPIC, next);
 }
 
 static void checked_value_return(struct manage_job *job) {
@@ -258,7 +259,8 @@ static void checked_value_return(struct manage_job *job) {
 }
 
 static void namespace_policy_run(struct manage_job *job) {
-    one_check(job, job->request->namespace_policy, POLICY_OF_NAMESPACE, checked_value_return);
+    one_policy_check(job, job->request->namespace_policy, POLICY_OF_NAMESPACE,
+                     checked_value_return);
 }
 
 const struct manage_operation manage_check_namespace_policy = {.run = namespace_policy_run};
@@ -291,7 +293,7 @@ static bool member_check(struct manage_job *job, const struct broker_policy *pol
                          json_t *given) {
     // Clients written in Go send "" for a group that they do not set.
     bool is_empty = json_is_string(given) && !json_string_length(given);
-    if (!is_empty && !right_check(job, policy)) return false;
+    if (!is_empty && !permission_check(job, policy)) return false;
     if (policy->is_by_cluster || policy->value == &broker_value_quota)
         return map_check(job, policy, given);
     json_t *value = value_check(job, policy, given);
@@ -306,7 +308,7 @@ static bool grants_are_valid(const json_t *grants, unsigned depth,
     json_t *item;
     if (!grants || json_is_null(grants)) return true;
     if (!depth) {
-        json_t *list = broker_value_shape_take(shape, grants, &why);
+        json_t *list = broker_value_shape_parse(shape, grants, &why);
         bool is_valid = list != NULL;
         json_decref(list);
         return is_valid;
@@ -338,11 +340,11 @@ static bool record_check(struct manage_job *job) {
     return false;
 }
 
-static void namespace_run(struct manage_job *job) {
+static void namespace_check_run(struct manage_job *job) {
     const char *member;
     json_t *given;
     void *behind;
-    begin(job, POLICY_IN_RECORD, checked_value_return);
+    check_begin(job, POLICY_IN_RECORD, checked_value_return);
     json_object_foreach_safe(job->request->value, behind, member, given) {
         const struct broker_policy *policy = broker_policy_of_member(member);
         if (policy && !member_check(job, policy, given)) return;
@@ -350,4 +352,4 @@ static void namespace_run(struct manage_job *job) {
     if (record_check(job)) names_check(job);
 }
 
-const struct manage_operation manage_check_namespace = {.run = namespace_run};
+const struct manage_operation manage_check_namespace = {.run = namespace_check_run};

@@ -15,7 +15,7 @@ struct property_job {
     struct managed_op op;
 };
 
-static bool removes(const struct manage_job *job) {
+static bool is_removal(const struct manage_job *job) {
     return job->request->action == BROKER_MANAGE_REMOVE_PROPERTY;
 }
 
@@ -110,7 +110,7 @@ static void own_properties_hide(json_t *all) {
     }
 }
 
-static void log_get(struct manage_job *job) {
+static void log_props_get(struct manage_job *job) {
     job->result->value = log_properties(job);
     own_properties_hide(job->result->value);
     manage_finish(job);
@@ -124,14 +124,14 @@ static void on_stored(struct managed_op *op, rt_err err) {
                   rt_err_text(err));
 }
 
-static void log_remove(struct manage_job *job) {
+static void log_props_remove(struct manage_job *job) {
     if (manage_property_is_internal(job, key_of(job))) return refuse_internal(job, key_of(job));
     managed_ledger_set_property(job->topic->log,
                                 &rt_container_of(job, struct property_job, job)->op,
                                 rt_bytes_of(key_of(job)), RT_BYTES(NULL, 0), on_stored);
 }
 
-static void log_set(struct manage_job *job) {
+static void log_props_set(struct manage_job *job) {
     json_t *given = job->request->value, *stored = log_properties(job), *value;
     const char *key = internal_changed(job, stored);
     size_t count = 0;
@@ -156,7 +156,7 @@ static void log_set(struct manage_job *job) {
 static void hand_over(struct manage_job *job) {
     if (job->request->action == BROKER_MANAGE_GET_PROPERTIES)
         return manage_owner_hand_over(job, "GET", "/properties", NULL);
-    if (!removes(job))
+    if (!is_removal(job))
         return manage_owner_hand_over(job, "PUT", "/properties", job->request->value);
     const char *rest =
         rt_arena_print(job->arena, "/properties?key=%s", manage_encode(job, key_of(job)));
@@ -174,7 +174,7 @@ static void log_visit(struct manage_job *job, manage_fn *each) {
 
 static void on_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ENOTFOUND) return log_visit(job, log_get);
+    if (err == RT_ENOTFOUND) return log_visit(job, log_props_get);
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     json_t *record = broker_steps_record(steps);
     if (!record) return;
@@ -198,7 +198,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     json_t *properties = json_object_get(record, "properties");
     const char *key = key_of(job), *refused = NULL;
-    if (!removes(job))
+    if (!is_removal(job))
         refused = internal_changed(job, properties);
     else if (manage_property_is_internal(job, key) && json_object_get(properties, key))
         refused = key;
@@ -206,12 +206,12 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
         refuse_internal(job, refused);
         return false;
     }
-    if (!removes(job) && !properties_fit(job, properties)) return false;
+    if (!is_removal(job) && !properties_fit(job, properties)) return false;
     if (!json_is_object(properties)) {
         properties = json_object();
         json_object_set_new(record, "properties", properties);
     }
-    if (removes(job))
+    if (is_removal(job))
         json_object_del(properties, key);
     else
         properties_update(properties, job->request->value);
@@ -220,7 +220,8 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
 
 static void on_record_changed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ENOTFOUND) return log_visit(job, removes(job) ? log_remove : log_set);
+    if (err == RT_ENOTFOUND)
+        return log_visit(job, is_removal(job) ? log_props_remove : log_props_set);
     manage_finish_step(steps, err);
 }
 
@@ -229,10 +230,10 @@ static void get_run(struct manage_job *job) {
 }
 
 static void change_run(struct manage_job *job) {
-    if (!removes(job) && !json_is_object(job->request->value))
+    if (!is_removal(job) && !json_is_object(job->request->value))
         return manage_refuse(job, BROKER_MANAGE_MALFORMED,
                              "The body must be a JSON object of strings");
-    if (!removes(job) && !manage_settings_are_valid(job)) return;
+    if (!is_removal(job) && !manage_settings_are_valid(job)) return;
     if (manage_partitions_path(job))
         broker_steps_update(&job->steps, record_change, false, on_record_changed);
 }

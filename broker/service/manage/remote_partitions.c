@@ -63,7 +63,7 @@ static void preparation_fail(struct remote *remote, const char *why) {
     remote->all->why = why;
 }
 
-static void all_end(struct remote_partitions *all) {
+static void all_requests_end(struct remote_partitions *all) {
     if (all->prepared) return preparation_end(all);
     if (!all->failed) return (all->deleted ? all->deleted : manage_finish)(all->job);
     manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
@@ -75,12 +75,12 @@ static void all_end(struct remote_partitions *all) {
 static void request_end(struct remote_partitions *all) {
     if (--all->running) return;
     rt_timer_cancel(&all->timeout);
-    all_end(all);
+    all_requests_end(all);
 }
 
 static void request_send(struct remote *remote, bool sends_configs);
 
-static void on_answer(struct replication_web_request *request) {
+static void on_reply(struct replication_web_request *request) {
     struct remote *remote = rt_container_of(request, struct remote, request);
     struct manage_job *job = remote->all->job;
     int status = request->status;
@@ -120,7 +120,7 @@ static void request_send(struct remote *remote, bool sends_configs) {
     rt_json_print(value, &body);
     remote->is_requesting = true;
     remote->sends_configs = sends_configs;
-    remote->request = (struct replication_web_request){.done = on_answer};
+    remote->request = (struct replication_web_request){.done = on_reply};
     replication_web_request(&remote->request, job->service->loop, &remote->cluster,
                             all->grows ? "POST" : "PUT", path_of(all),
                             rt_arena_text(job->arena, rt_buf_bytes(&body)));
@@ -323,7 +323,7 @@ static void clusters_found(struct manage_job *job, json_t *list) {
         all->remotes[all->count++].name = rt_arena_text(job->arena, rt_bytes_of(name));
     }
     json_decref(list);
-    if (!all->count) return all_end(all);
+    if (!all->count) return all_requests_end(all);
     if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant);
 }
 
@@ -342,15 +342,15 @@ static json_t *serving_clusters(const struct manage_job *job, rt_err err) {
     return all;
 }
 
-static void on_space(struct broker_steps *steps, rt_err err) {
+static void on_namespace(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (has_failed(steps, err)) return;
     clusters_found(job, state_of(job)->prepared ? serving_clusters(job, err)
                                                 : list_of(job, err, "replication_clusters"));
 }
 
-static void space_ask(struct manage_job *job) {
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_space);
+static void namespace_read(struct manage_job *job) {
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
 }
 
 static void on_global_policies(struct broker_steps *steps, rt_err err) {
@@ -358,7 +358,7 @@ static void on_global_policies(struct broker_steps *steps, rt_err err) {
     if (has_failed(steps, err)) return;
     json_t *list = list_of(job, err, "replicationClusters");
     if (list) return clusters_found(job, list);
-    space_ask(job);
+    namespace_read(job);
 }
 
 static void on_local_policies(struct broker_steps *steps, rt_err err) {
@@ -369,37 +369,37 @@ static void on_local_policies(struct broker_steps *steps, rt_err err) {
     stored_policies_read(job, true, on_global_policies);
 }
 
-static void begin(struct manage_job *job, bool grows) {
+static void clusters_find(struct manage_job *job, bool grows) {
     job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
     job->remote_partitions->job = job;
     job->remote_partitions->grows = grows;
     job->remote_partitions->query = "";
     if (grows && job->name.is_persistent)
         return stored_policies_read(job, false, on_local_policies);
-    space_ask(job);
+    namespace_read(job);
 }
 
 void remote_partitions_create(struct manage_job *job) {
     bool is_local = job->request->is_local || !job->service->config->replication.creates_topics;
     if (is_local) return manage_finish(job);
-    begin(job, false);
+    clusters_find(job, false);
 }
 
 void remote_partitions_grow(struct manage_job *job) {
     if (job->request->is_local) return manage_finish(job);
-    begin(job, true);
+    clusters_find(job, true);
 }
 
 void remote_partitions_prepare(struct manage_job *job, const char *made_ms, manage_fn *next) {
     job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
     *job->remote_partitions =
         (struct remote_partitions){.job = job, .grows = true, .query = made_ms, .prepared = next};
-    space_ask(job);
+    namespace_read(job);
 }
 
 void remote_partitions_delete(struct manage_job *job, const char *made_ms, manage_fn *next) {
     job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
     *job->remote_partitions =
         (struct remote_partitions){.job = job, .query = made_ms, .deleted = next};
-    space_ask(job);
+    namespace_read(job);
 }

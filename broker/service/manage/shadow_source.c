@@ -9,7 +9,7 @@
 #include "broker/storage/log/shadow_record.h"
 
 // Of several roles, the one that has the permission is noted.
-static void role_note(struct manage_job *job) {
+static void role_record(struct manage_job *job) {
     struct rt_bytes role = job->steps.decision.role;
     if (rt_bytes_equal(job->source.tenant, job->name.tenant) ||
         json_object_set_new(job->shadow_properties, BROKER_SHADOW_ROLE,
@@ -20,7 +20,7 @@ static void role_note(struct manage_job *job) {
 
 static void on_permit(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (!err) return role_note(job);
+    if (!err) return role_record(job);
     if (err != RT_EACCESS && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     manage_refuse(job, BROKER_MANAGE_DENIED, "Unauthorized to consume from the source topic [%.*s]",
                   (int)job->source.full.size, (const char *)job->source.full.data);

@@ -50,7 +50,7 @@ static bool record_change(struct manage_job *job, json_t *stored, const char *ki
     return true;
 }
 
-static bool configs_end(struct broker_steps *steps, json_t *stored) {
+static bool configs_mark_ended(struct broker_steps *steps, json_t *stored) {
     return record_change(manage_job_of(steps), stored, BROKER_KIND_TOPICS, BROKER_DEFINITION_ENDED);
 }
 
@@ -73,7 +73,7 @@ static void on_configs_ended(struct broker_steps *steps, rt_err err) {
 static void on_deletion_added(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     definition_path_set(manage_job_of(steps), BROKER_KIND_TOPICS);
-    broker_steps_update(steps, configs_end, false, on_configs_ended);
+    broker_steps_update(steps, configs_mark_ended, false, on_configs_ended);
 }
 
 static void on_topic(struct broker_record_watch *watch, rt_err err,
@@ -101,16 +101,16 @@ static void topic_read(struct manage_job *job) {
 // WHETHER THE DELETION TRAVELS
 
 // Sets `record` to what was read, or to NULL if there is none. Returns false after a refusal.
-static bool record_take(struct broker_steps *steps, rt_err err, json_t **record) {
+static bool record_parse(struct broker_steps *steps, rt_err err, json_t **record) {
     *record = err ? NULL : broker_steps_record(steps);
     return err ? !has_failed(steps, err) : *record != NULL;
 }
 
 // The deletion of a topic with shadow topics is refused here, so it must not begin elsewhere.
-static void policies_judge(struct broker_steps *steps, rt_err err, broker_step_fn *on_global) {
+static void policies_check(struct broker_steps *steps, rt_err err, broker_step_fn *on_global) {
     struct manage_job *job = manage_job_of(steps);
     json_t *policies;
-    if (!record_take(steps, err, &policies)) return;
+    if (!record_parse(steps, err, &policies)) return;
     const json_t *listed = json_object_get(policies, "replicationClusters");
     bool has_list = json_array_size(listed) > 0;
     bool stays = json_array_size(json_object_get(policies, "shadowTopics")) ||
@@ -122,28 +122,28 @@ static void policies_judge(struct broker_steps *steps, rt_err err, broker_step_f
 }
 
 static void on_global_policies(struct broker_steps *steps, rt_err err) {
-    policies_judge(steps, err, NULL);
+    policies_check(steps, err, NULL);
 }
 
 static void on_local_policies(struct broker_steps *steps, rt_err err) {
-    policies_judge(steps, err, on_global_policies);
+    policies_check(steps, err, on_global_policies);
 }
 
 static void on_options(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     json_t *options;
-    if (!record_take(steps, err, &options)) return;
-    bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    if (!record_parse(steps, err, &options)) return;
+    bool travels = broker_definition_kind_is_replicated(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
     if (!travels) return job->then(job);
     stored_policies_read(job, false, on_local_policies);
 }
 
-static void on_space(struct broker_steps *steps, rt_err err) {
+static void on_namespace(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     json_t *space;
-    if (!record_take(steps, err, &space)) return;
-    json_t *clusters = broker_definition_partners(space, broker_service_cluster(job->service));
+    if (!record_parse(steps, err, &space)) return;
+    json_t *clusters = broker_definition_peer_clusters(space, broker_service_cluster(job->service));
     const bool is_inherited = broker_sharing_of(space).is_inherited;
     json_decref(space);
     job->scratch = json_pack("{so}", "clusters", clusters);
@@ -159,5 +159,5 @@ void shared_deletion_announce(struct manage_job *job, manage_fn *next) {
     if (!name->is_persistent || name->partition >= 0 || broker_topic_is_internal(name) ||
         rt_utf8_valid_size(name->local) != name->local.size)
         return next(job);
-    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_space);
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
 }

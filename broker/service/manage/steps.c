@@ -22,13 +22,13 @@ static void release_if_idle(struct broker_steps *steps) {
     broker_service_unref(service);
 }
 
-static void next_run(struct broker_steps *steps, rt_err err) {
+static void next_step_call(struct broker_steps *steps, rt_err err) {
     if (steps->has_ended) return release_if_idle(steps);
     steps->next(steps, err);
 }
 
 static void on_timer(struct rt_timer *timer) {
-    next_run(rt_container_of(timer, struct broker_steps, timer), RT_ETIMEDOUT);
+    next_step_call(rt_container_of(timer, struct broker_steps, timer), RT_ETIMEDOUT);
 }
 
 void broker_steps_open(struct broker_steps *steps, struct broker_service *service,
@@ -96,7 +96,7 @@ void broker_steps_await(struct broker_steps *steps, broker_step_fn *next) {
 static void on_arrived(struct rt_task *task) {
     struct broker_steps *steps = rt_container_of(task, struct broker_steps, task);
     steps->is_due = false;
-    next_run(steps, RT_OK);
+    next_step_call(steps, RT_OK);
 }
 
 void broker_steps_arrive(struct broker_steps *steps) {
@@ -129,7 +129,7 @@ void broker_steps_wait(struct broker_steps *steps, uint64_t limit_ms, broker_ste
 
 void broker_steps_resume(struct broker_steps *steps) {
     rt_timer_cancel(&steps->timer);
-    next_run(steps, RT_OK);
+    next_step_call(steps, RT_OK);
 }
 
 static void on_paused(struct broker_steps *steps, rt_err err) {
@@ -159,7 +159,7 @@ void broker_steps_refuse(struct broker_steps *steps, enum broker_manage_error er
     steps->refused(steps, error, why);
 }
 
-static void silence_refuse(struct broker_steps *steps) {
+static void timeout_refuse(struct broker_steps *steps) {
     const struct broker_config *config = steps->service->config;
     bool is_shared = config->locations.shared && steps->path &&
                      broker_shared_store_has(rt_bytes_of(steps->path));
@@ -184,7 +184,7 @@ void broker_steps_refuse_err(struct broker_steps *steps, rt_err err, const char 
         return steps->refused(steps, BROKER_MANAGE_UNAVAILABLE,
                               "No broker was available to own it: the isolation policy of "
                               "its namespace permits none that runs");
-    case RT_ETIMEDOUT: return silence_refuse(steps);
+    case RT_ETIMEDOUT: return timeout_refuse(steps);
     case RT_EREADONLY:
         return steps->refused(steps, BROKER_MANAGE_FORBIDDEN,
                               "Broker is forbidden to do read-write operations");
@@ -239,7 +239,7 @@ static void step_end(struct broker_steps *steps, rt_err err) {
     steps->is_running = false;
     steps->permit = NULL;
     if (err == RT_ECANCELED && steps->has_timed_out) err = RT_ETIMEDOUT;
-    next_run(steps, err);
+    next_step_call(steps, err);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -344,7 +344,7 @@ static void change_send(struct broker_steps *steps, const struct meta_record_arg
                        is_current ? on_record : on_doubtful_change);
 }
 
-static void on_flag(struct meta_record_op *op, rt_err err) {
+static void on_readonly_flag(struct meta_record_op *op, rt_err err) {
     struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
     if (is_over(steps)) err = RT_ECANCELED;
     if (err != RT_ENOTFOUND) return step_end(steps, err ? err : RT_EREADONLY);
@@ -361,7 +361,7 @@ static void change_start(struct broker_steps *steps, struct meta_record_argument
     steps->pending = rt_arena_zero(steps->arena, 1, sizeof(change));
     *steps->pending = change;
     meta_record_stat(records, &steps->record, RT_BYTES_LITERAL("/admin/flags/policies-readonly"),
-                     on_flag);
+                     on_readonly_flag);
 }
 
 void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, broker_step_fn *next) {
@@ -464,12 +464,12 @@ json_t *broker_steps_record(struct broker_steps *steps) {
 
 // UPDATES
 
-static void update_read(struct broker_steps *steps, rt_err err);
+static void on_update_read(struct broker_steps *steps, rt_err err);
 
-static void update_written(struct broker_steps *steps, rt_err err) {
+static void on_update_written(struct broker_steps *steps, rt_err err) {
     bool was_overtaken = err == RT_EAGAIN || (steps->creates && err == RT_EEXIST);
     if (!was_overtaken || ++steps->tries == TRIES_MAX) return steps->updated(steps, err);
-    broker_steps_read(steps, update_read);
+    broker_steps_read(steps, on_update_read);
 }
 
 static void update_write(struct broker_steps *steps, const json_t *value) {
@@ -478,18 +478,18 @@ static void update_write(struct broker_steps *steps, const json_t *value) {
     const struct meta_record_arguments write = {META_RECORD_WRITE, .data = rt_buf_bytes(&text),
                                                 .version = steps->record.version,
                                                 .made_zxid = steps->record.made_zxid};
-    change_start(steps, write, update_written);
+    change_start(steps, write, on_update_written);
     rt_buf_fini(&text);
 }
 
-static void update_read(struct broker_steps *steps, rt_err err) {
+static void on_update_read(struct broker_steps *steps, rt_err err) {
     bool is_new = err == RT_ENOTFOUND && steps->creates;
     if (err && !is_new) return steps->updated(steps, err);
     json_t *value = is_new ? json_object() : broker_steps_record(steps);
     if (!value) return;
     bool is_changed = steps->change(steps, value);
     if (is_changed && is_new)
-        broker_steps_create_json(steps, value, update_written);
+        broker_steps_create_json(steps, value, on_update_written);
     else if (is_changed)
         update_write(steps, value);
     json_decref(value);
@@ -501,5 +501,5 @@ void broker_steps_update(struct broker_steps *steps, broker_change_fn *change, b
     steps->creates = creates;
     steps->updated = next;
     steps->tries = 0;
-    broker_steps_read(steps, update_read);
+    broker_steps_read(steps, on_update_read);
 }

@@ -33,8 +33,8 @@ static void on_known(struct topic_policies_ask *ask, rt_err err) {
     state->next(&job->steps, err);
 }
 
-static void events_ask(struct stored_policies *state,
-                       void (*done)(struct topic_policies_ask *ask, rt_err err)) {
+static void events_query(struct stored_policies *state,
+                         void (*done)(struct topic_policies_ask *ask, rt_err err)) {
     const struct manage_job *job = state->job;
     state->ask = (struct topic_policies_ask){.done = done,
                                              .scope = state->is_global ? TOPIC_POLICIES_GLOBAL
@@ -119,16 +119,16 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     if (state->changes && is_in_record)
         record_change(state);
     else if (state->changes && topic_policies_keeps_records(events))
-        events_ask(state, on_events_checked);
+        events_query(state, on_events_checked);
     else if (state->changes)
         event_change(state);
     else if (is_in_record)
         state->next(&job->steps, err);
     else
-        events_ask(state, on_known);
+        events_query(state, on_known);
 }
 
-static void begin(struct manage_job *job, const struct stored_policies *wanted) {
+static void access_begin(struct manage_job *job, const struct stored_policies *wanted) {
     struct stored_policies *state = rt_arena_zero(job->arena, 1, sizeof(*state));
     *state = *wanted;
     state->job = job;
@@ -137,15 +137,15 @@ static void begin(struct manage_job *job, const struct stored_policies *wanted) 
 }
 
 void stored_policies_read(struct manage_job *job, bool is_global, broker_step_fn *next) {
-    begin(job, &(struct stored_policies){.is_global = is_global, .next = next});
+    access_begin(job, &(struct stored_policies){.is_global = is_global, .next = next});
 }
 
 void stored_policies_update(struct manage_job *job, bool is_global, broker_change_fn *edit,
                             broker_step_fn *next) {
-    begin(job, &(struct stored_policies){
-                   .is_global = is_global, .edit = edit, .next = next, .changes = true});
+    access_begin(job, &(struct stored_policies){
+                          .is_global = is_global, .edit = edit, .next = next, .changes = true});
 }
 
-const char *stored_policies_trouble(const struct manage_job *job) {
+const char *stored_policies_error_text(const struct manage_job *job) {
     return job->stored_policies ? job->stored_policies->change.why.text : "";
 }

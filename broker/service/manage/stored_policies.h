@@ -16,6 +16,6 @@ void stored_policies_read(struct manage_job *job, bool is_global, broker_step_fn
 void stored_policies_update(struct manage_job *job, bool is_global, broker_change_fn *edit,
                             broker_step_fn *next);
 // Returns the reason why stored_policies_update failed, or "" if the error code says it all.
-const char *stored_policies_trouble(const struct manage_job *job);
+const char *stored_policies_error_text(const struct manage_job *job);
 
 #endif

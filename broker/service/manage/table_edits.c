@@ -53,7 +53,7 @@ static json_t *result_of(const struct broker_table_item *item) {
                      rt_json_text(rt_bytes_of(item->why)));
 }
 
-static void results_give(struct edit_job *self) {
+static void results_return(struct edit_job *self) {
     self->job.result->value = json_array();
     for (size_t i = 0; i < self->count; i++)
         json_array_append_new(self->job.result->value, result_of(&self->items[i]));
@@ -70,7 +70,7 @@ bool edit_job_refuse(struct edit_job *self, rt_err err) {
 }
 
 void edit_job_end(struct broker_table_edit *edit, rt_err err) {
-    if (!edit_job_refuse(edit_job_of_edit(edit), err)) results_give(edit_job_of_edit(edit));
+    if (!edit_job_refuse(edit_job_of_edit(edit), err)) results_return(edit_job_of_edit(edit));
 }
 
 // WHAT ALL KINDS SHARE
@@ -80,7 +80,7 @@ static void item_refuse(struct broker_table_item *item, const char *why) {
 }
 
 // The first of `members` has the key. Returns false after refusing the request.
-static bool items_make(struct edit_job *self, const char *const *members) {
+static bool items_build(struct edit_job *self, const char *const *members) {
     struct manage_job *job = &self->job;
     self->count = json_array_size(job->request->value);
     if (!json_is_array(job->request->value) || self->count > BROKER_EDITS_MAX) {
@@ -147,7 +147,7 @@ static rt_err quota_merge(struct broker_table_edit *edit, size_t item, json_t **
 
 static void quotas_run(struct manage_job *job) {
     static const char *const members[] = {"key", "set", NULL};
-    if (!namespace_is_valid(job) || !items_make(edit_job_of(job), members)) return;
+    if (!namespace_is_valid(job) || !items_build(edit_job_of(job), members)) return;
     edit_job_start(edit_job_of(job),
                    (struct broker_table_edit){BROKER_TABLE_QUOTAS, rt_bytes_of(job->full),
                                               .merge = quota_merge, .done = edit_job_end});
@@ -249,7 +249,7 @@ static void on_rules_edited(struct broker_table_edit *edit, rt_err err) {
 static void rules_run(struct manage_job *job) {
     static const char *const members[] = {"principal", "clear", "remove", "add", NULL};
     struct edit_job *self = edit_job_of(job);
-    if (!namespace_is_valid(job) || !items_make(self, members)) return;
+    if (!namespace_is_valid(job) || !items_build(self, members)) return;
     struct broker_table_item *wholes = rt_arena_zero(job->arena, self->count + 1, sizeof(*wholes));
     json_t *firsts = json_object();
     self->next_edits = rt_arena_zero(job->arena, self->count + 1, sizeof(*self->next_edits));
@@ -477,22 +477,22 @@ static void on_users_edited(struct broker_table_edit *edit, rt_err err) {
         self->items[i].change = BROKER_ENTRY_REMOVED;
         self->removed[self->removal_count++] = (const char *)self->items[i].key.data;
     }
-    if (!self->removal_count || job->request->is_dry_run) return results_give(self);
+    if (!self->removal_count || job->request->is_dry_run) return results_return(self);
     if (job->request->is_global)
         self->removal_ms = json_integer_value(json_object_get(edit_at(self, 0), "ms"));
     edit_job_remove_users(self);
 }
 
-static void password_make_next(struct edit_job *self);
+static void password_hash_next(struct edit_job *self);
 
-static void on_password_made(void *owner, json_t *password) {
+static void on_password_hashed(void *owner, json_t *password) {
     struct edit_job *self = owner;
     json_array_append_new(self->job.scratch, password);
     self->passwords[self->job.at++] = password;
-    password_make_next(self);
+    password_hash_next(self);
 }
 
-static void password_make_next(struct edit_job *self) {
+static void password_hash_next(struct edit_job *self) {
     struct manage_job *job = &self->job;
     for (; job->at < self->count && !job->management->is_stopping; job->at++) {
         struct broker_table_item *item = &self->items[job->at];
@@ -506,7 +506,7 @@ static void password_make_next(struct edit_job *self) {
         rt_err err =
             broker_password_make(job->service->loop, former,
                                  RT_BYTES(json_string_value(clear), json_string_length(clear)),
-                                 self, on_password_made, &why);
+                                 self, on_password_hashed, &why);
         json_decref(former);
         if (!err) return;
         item_refuse(item, rt_arena_text(job->arena, rt_bytes_of(why.text)));
@@ -554,7 +554,7 @@ static void users_run(struct manage_job *job) {
             return manage_refuse(job, BROKER_MANAGE_BUSY,
                                  "Too many passwords are being changed; retry later");
     }
-    if (!items_make(self, members)) return;
+    if (!items_build(self, members)) return;
     json_t *removed = json_object();
     for (size_t i = 0; i < self->count; i++) {
         if (self->items[i].err) continue;
@@ -569,7 +569,7 @@ static void users_run(struct manage_job *job) {
     json_decref(removed);
     job->scratch = json_array();
     self->passwords = rt_arena_zero(job->arena, self->count + 1, sizeof(json_t *));
-    password_make_next(self);
+    password_hash_next(self);
 }
 
 const struct manage_operation manage_edit_users = {users_run, sizeof(struct edit_job), NULL};

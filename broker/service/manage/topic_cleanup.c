@@ -14,33 +14,33 @@ static json_t *granted_of(const json_t *record) {
     return json_object_get(json_object_get(record, "auth_policies"), "destination_auth");
 }
 
-static bool revoke(struct broker_steps *steps, json_t *record) {
+static bool grants_revoke(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     json_object_del(granted_of(record), job->full);
     return true;
 }
 
-static void revoked(struct broker_steps *steps, rt_err err) {
+static void on_revoked(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     job->then(job);
 }
 
-static void on_space(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err) return revoked(steps, err);
+    if (err) return on_revoked(steps, err);
     json_t *record = broker_steps_record(steps);
     if (!record) return;
     bool is_granted = json_object_get(granted_of(record), job->full) != NULL;
     json_decref(record);
     if (!is_granted) return job->then(job);
-    broker_steps_update(steps, revoke, false, revoked);
+    broker_steps_update(steps, grants_revoke, false, on_revoked);
 }
 
 static void on_policies(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
-    if (manage_namespace_path(job)) broker_steps_read(steps, on_space);
+    if (manage_namespace_path(job)) broker_steps_read(steps, on_namespace_read);
 }
 
 // The record below /admin/topic-policies is that of an earlier release.
@@ -54,7 +54,7 @@ static void policies_delete(struct manage_job *job) {
     if (manage_policies_path(job, false)) broker_steps_delete(&job->steps, on_record);
 }
 
-static void on_schema(struct broker_schema_erasing *op, rt_err err) {
+static void on_schema_deleted(struct broker_schema_erasing *op, rt_err err) {
     struct cleanup *cleanup = rt_container_of(op, struct cleanup, op);
     struct manage_job *job = cleanup->job;
     if (err && err != RT_ENOTFOUND)
@@ -74,7 +74,7 @@ void topic_cleanup_run(struct manage_job *job) {
         broker_origins_forget(job->service->auth, &job->name);
     job->then = manage_finish;
     broker_schema_erase_of(&job->service->topics->storage->context, &cleanup->op, &job->name,
-                           on_schema);
+                           on_schema_deleted);
 }
 
 // AFTER AN INTERRUPTED DELETION. The refusal is put aside, so that a failure here is reported
@@ -87,7 +87,7 @@ static void refuse_missing(struct manage_job *job) {
 static void on_namespace(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     err = broker_steps_namespace_err(steps, job->space, err);
-    if (err) return revoked(steps, err);
+    if (err) return on_revoked(steps, err);
     policies_delete(job);
 }
 

@@ -28,7 +28,7 @@ struct policy_job {
     struct broker_name name;
 };
 
-static struct policy_job *own_of(struct manage_job *job) {
+static struct policy_job *policy_job_of(struct manage_job *job) {
     return rt_container_of(job, struct policy_job, job);
 }
 
@@ -42,7 +42,7 @@ static const char *quota_kind_of(const struct manage_job *job) {
 
 static void refuse_err(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    const char *why = stored_policies_trouble(job);
+    const char *why = stored_policies_error_text(job);
     if (why[0])
         manage_refuse(job, BROKER_MANAGE_FAILED, "%s", why);
     else
@@ -80,7 +80,7 @@ static void quota_set(struct manage_job *job, json_t *record, json_t *value) {
         json_object_del(quotas, quota_kind_of(job));
 }
 
-static void single_set(struct manage_job *job, json_t *record, json_t *value) {
+static void subscription_set(struct manage_job *job, json_t *record, json_t *value) {
     json_t *all = json_object_get(record, "subscriptionPolicies");
     if (!json_is_object(all)) {
         all = json_object();
@@ -105,7 +105,7 @@ static void delays_set(json_t *record, const json_t *delays) {
 
 static bool policy_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
-    const struct policy_job *own = own_of(job);
+    const struct policy_job *own = policy_job_of(job);
     const char *member = own->policy->topic.member;
     json_t *value = own->value;
     if (own->policy->value == &broker_value_quota) {
@@ -113,7 +113,7 @@ static bool policy_change(struct broker_steps *steps, json_t *record) {
     } else if (!member) {
         delays_set(record, value);
     } else if (own->policy == &broker_policy_of_one_subscription) {
-        single_set(job, record, value);
+        subscription_set(job, record, value);
     } else if (value) {
         json_object_set(record, member, value);
     } else {
@@ -140,11 +140,11 @@ static void retention_return(struct manage_job *job) {
     const struct broker_settings settings = {.retention_ms = retention.ms,
                                              .retention_bytes = retention.bytes};
     job->result->value =
-        broker_policy_default(own_of(job)->policy, &settings, job->service->config);
+        broker_policy_default(policy_job_of(job)->policy, &settings, job->service->config);
     manage_finish(job);
 }
 
-static void retention_ask(struct manage_job *job, json_t *of_policies) {
+static void retention_query(struct manage_job *job, json_t *of_policies) {
     static const struct topic_walk_plan plan = {
         .each = retention_return, .elsewhere = policy_hand_over, .last = scratch_return};
     json_decref(job->scratch);
@@ -155,9 +155,10 @@ static void retention_ask(struct manage_job *job, json_t *of_policies) {
 
 static void value_return(struct manage_job *job, json_t *value) {
     const struct broker_manage_request *request = job->request;
-    if (is_named(own_of(job)->policy, "retention") && request->is_applied && !request->is_global)
-        return retention_ask(job, value);
-    bool is_map = is_named(own_of(job)->policy, "backlogQuotaMap");
+    if (is_named(policy_job_of(job)->policy, "retention") && request->is_applied &&
+        !request->is_global)
+        return retention_query(job, value);
+    bool is_map = is_named(policy_job_of(job)->policy, "backlogQuotaMap");
     job->result->value = !value && is_map ? json_object() : value;
     manage_finish(job);
 }
@@ -165,7 +166,7 @@ static void value_return(struct manage_job *job, json_t *value) {
 // Returns a schema rule in effect, which does not come from a single member. Returns NULL for any
 // other policy.
 static json_t *schema_rule_in_force(struct manage_job *job, const json_t *record) {
-    const struct broker_policy *policy = own_of(job)->policy;
+    const struct broker_policy *policy = policy_job_of(job)->policy;
     struct broker_settings settings = job->service->topics->spaces.settings;
     struct broker_creation creation = {0};
     broker_policies_apply(record, job->service->config->cluster, &settings, &creation);
@@ -177,9 +178,9 @@ static json_t *schema_rule_in_force(struct manage_job *job, const json_t *record
                                                           : settings.schema_standard]);
 }
 
-static void space_read(struct broker_steps *steps, rt_err err) {
+static void on_namespace_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    const struct broker_policy *policy = own_of(job)->policy;
+    const struct broker_policy *policy = policy_job_of(job)->policy;
     if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
     json_t *record = broker_steps_record(steps);
     if (!record) return;
@@ -196,9 +197,9 @@ static void space_read(struct broker_steps *steps, rt_err err) {
     value_return(job, value);
 }
 
-static void policy_read(struct broker_steps *steps, rt_err err) {
+static void on_policies_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    const struct broker_policy *policy = own_of(job)->policy;
+    const struct broker_policy *policy = policy_job_of(job)->policy;
     json_t *value = NULL;
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     if (!err) {
@@ -216,23 +217,23 @@ static void policy_read(struct broker_steps *steps, rt_err err) {
     }
     if (value || !policy->namespace.member || !job->request->is_applied)
         return value_return(job, value);
-    if (!job->request->is_global && !own_of(job)->reads_global) {
-        own_of(job)->reads_global = true;
-        return stored_policies_read(job, true, policy_read);
+    if (!job->request->is_global && !policy_job_of(job)->reads_global) {
+        policy_job_of(job)->reads_global = true;
+        return stored_policies_read(job, true, on_policies_read);
     }
-    if (manage_namespace_path(job)) broker_steps_read(steps, space_read);
+    if (manage_namespace_path(job)) broker_steps_read(steps, on_namespace_read);
 }
 
 // CHANGING
 
-static void override_here(struct manage_job *job) {
-    broker_topics_overridden(job->service->topics, &job->name);
+static void override_notify(struct manage_job *job) {
+    broker_topics_reload_overrides(job->service->topics, &job->name);
 }
 
-static void policy_changed(struct broker_steps *steps, rt_err err) {
+static void on_policy_changed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return refuse_err(steps, err);
-    manage_visit_all(job, override_here, manage_finish);
+    manage_visit_all(job, override_notify, manage_finish);
 }
 
 // Removes all policies but the resource group, which the client may not change.
@@ -251,29 +252,29 @@ static void all_remove(struct manage_job *job, bool is_global, broker_step_fn *n
 }
 
 // Removing all policies of a topic also removes those for all clusters.
-static void local_removed(struct broker_steps *steps, rt_err err) {
+static void on_local_removed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
-    all_remove(job, true, policy_changed);
+    all_remove(job, true, on_policy_changed);
 }
 
 // Topics read global policies only from __change_events, so storing them in a record would have no
 // effect.
 static void policy_write(struct manage_job *job) {
     const struct topic_policies *events = job->service->topics->policies;
-    if (job->request->is_global && own_of(job)->value && events &&
+    if (job->request->is_global && policy_job_of(job)->value && events &&
         topic_policies_keeps_records(events))
         return manage_refuse(job, BROKER_MANAGE_UNSUPPORTED,
                              "With authentication, a global policy needs a login of the brokers: "
                              "set geminga.brokerSecretFile");
-    stored_policies_update(job, job->request->is_global, policy_change, policy_changed);
+    stored_policies_update(job, job->request->is_global, policy_change, on_policy_changed);
 }
 
 // Checks that retention exceeds the backlog quota. Whichever of the two the job does not set comes
 // from the topic, or else from the namespace. Returns false if the record does not have it;
 // otherwise the job has gone on.
 static bool counterpart_compare(struct manage_job *job, rt_err err, bool is_of_topic) {
-    const struct policy_job *own = own_of(job);
+    const struct policy_job *own = policy_job_of(job);
     bool sets_quota = own->policy->value == &broker_value_quota;
     const struct broker_policy *other =
         broker_policy_of_topic(sets_quota ? "retention" : "backlogQuota");
@@ -300,42 +301,42 @@ static bool counterpart_compare(struct manage_job *job, rt_err err, bool is_of_t
     return has || !fits;
 }
 
-static void space_for_counterpart(struct broker_steps *steps, rt_err err) {
+static void on_namespace_counterpart(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!counterpart_compare(job, err, false)) policy_write(job);
 }
 
-static void topic_for_counterpart(struct broker_steps *steps, rt_err err) {
+static void on_topic_counterpart(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!counterpart_compare(job, err, true) && manage_namespace_path(job))
-        broker_steps_read(steps, space_for_counterpart);
+        broker_steps_read(steps, on_namespace_counterpart);
 }
 
-static void policy_go(struct manage_job *job) {
-    struct policy_job *own = own_of(job);
+static void policy_execute(struct manage_job *job) {
+    struct policy_job *own = policy_job_of(job);
     const struct broker_value_shape *shape = own->policy->value;
     if (own->changes && own->policy == &broker_policy_all)
-        all_remove(job, false, local_removed);
+        all_remove(job, false, on_local_removed);
     else if (own->value && (shape == &broker_value_quota || shape == &broker_value_retention))
-        stored_policies_read(job, job->request->is_global, topic_for_counterpart);
+        stored_policies_read(job, job->request->is_global, on_topic_counterpart);
     else if (own->changes)
         policy_write(job);
     else
-        stored_policies_read(job, job->request->is_global, policy_read);
+        stored_policies_read(job, job->request->is_global, on_policies_read);
 }
 
 // THE OWNER of a topic, or of its first partition, answers. Otherwise two brokers could change
 // different policies of the topic at the same moment, and one change would be lost.
 
 static const char *method_of(struct manage_job *job) {
-    if (!own_of(job)->changes) return "GET";
+    if (!policy_job_of(job)->changes) return "GET";
     if (job->request->action == BROKER_MANAGE_REMOVE_POLICY) return "DELETE";
-    return own_of(job)->policy->topic.methods & BROKER_POLICY_POST ? "POST" : "PUT";
+    return policy_job_of(job)->policy->topic.methods & BROKER_POLICY_POST ? "POST" : "PUT";
 }
 
 // Apache's brokers read the value of messageTTL from the query.
 static void policy_hand_over(struct manage_job *job) {
-    const struct policy_job *own = own_of(job);
+    const struct policy_job *own = policy_job_of(job);
     const struct broker_manage_request *request = job->request;
     struct rt_buf rest = {0};
     if (request->subscription)
@@ -351,35 +352,35 @@ static void policy_hand_over(struct manage_job *job) {
     manage_owner_hand_over(job, method_of(job), text, own->value);
 }
 
-static void policy_run(struct manage_job *job) {
-    struct broker_name *first = &own_of(job)->name;
-    if (!manage_partition_name(job, 0, first)) return policy_go(job);
-    manage_owner_find(job, first, false, policy_go, policy_hand_over);
+static void policy_route(struct manage_job *job) {
+    struct broker_name *first = &policy_job_of(job)->name;
+    if (!manage_partition_name(job, 0, first)) return policy_execute(job);
+    manage_owner_find(job, first, false, policy_execute, policy_hand_over);
 }
 
 // Policies can be set only for topics that exist.
 
-static void plain_found(struct broker_steps *steps, rt_err err) {
+static void on_log_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (!err) return policy_run(job);
+    if (!err) return policy_route(job);
     broker_steps_refuse_err(steps, err, "Topic not found");
 }
 
-static void whole_found(struct broker_steps *steps, rt_err err) {
+static void on_partitions_read(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err) {
         job->partitions = broker_partitions_read(steps->record.data).count;
-        return policy_run(job);
+        return policy_route(job);
     }
     if (err != RT_ENOTFOUND) return refuse_err(steps, err);
-    if (manage_log_path(job, -1)) broker_steps_read(steps, plain_found);
+    if (manage_log_path(job, -1)) broker_steps_read(steps, on_log_read);
 }
 
 // A change reads the current record, since the topic may just have been created at another broker.
 static void topic_find(struct manage_job *job) {
     if (!manage_partitions_path(job)) return;
-    (own_of(job)->changes ? broker_steps_read_current : broker_steps_read)(&job->steps,
-                                                                           whole_found);
+    (policy_job_of(job)->changes ? broker_steps_read_current
+                                 : broker_steps_read)(&job->steps, on_partitions_read);
 }
 
 // SHADOW TOPICS that the policy names have to be shadows of this topic. The refusal does not say
@@ -388,7 +389,7 @@ static void topic_find(struct manage_job *job) {
 static void shadows_check(struct manage_job *job);
 
 static void shadow_found(struct manage_job *job, rt_err err, struct rt_bytes source) {
-    struct policy_job *own = own_of(job);
+    struct policy_job *own = policy_job_of(job);
     const json_t *item = json_array_get(own->value, own->checked);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(&job->steps, err, NULL);
     if (!shadow_source_is(source, job->name.full))
@@ -400,14 +401,14 @@ static void shadow_found(struct manage_job *job, rt_err err, struct rt_bytes sou
     shadows_check(job);
 }
 
-static void shadow_log_found(struct broker_steps *steps, rt_err err) {
+static void on_shadow_log(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct rt_bytes source = {0};
     if (!err) err = shadow_source_of_log(steps->record.data, job->arena, &source);
     shadow_found(job, err, source);
 }
 
-static void shadow_whole_found(struct broker_steps *steps, rt_err err) {
+static void on_shadow_partitions(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct rt_buf path = {0};
     if (err != RT_ENOTFOUND) {
@@ -416,14 +417,14 @@ static void shadow_whole_found(struct broker_steps *steps, rt_err err) {
         shadow_found(job, err, rt_buf_bytes(&source));
         return rt_buf_fini(&source);
     }
-    broker_name_managed(&own_of(job)->name, &path);
+    broker_name_managed(&policy_job_of(job)->name, &path);
     if (broker_steps_path(steps, "/managed-ledgers/%.*s", (int)path.size, (const char *)path.data))
-        broker_steps_read(steps, shadow_log_found);
+        broker_steps_read(steps, on_shadow_log);
     rt_buf_fini(&path);
 }
 
 static void shadows_check(struct manage_job *job) {
-    struct policy_job *own = own_of(job);
+    struct policy_job *own = policy_job_of(job);
     const json_t *item = json_array_get(own->value, own->checked);
     struct rt_buf full = {0}, path = {0};
     if (!item) return topic_find(job);
@@ -437,7 +438,7 @@ static void shadows_check(struct manage_job *job) {
     } else {
         broker_partitions_path(&own->name, &path);
         if (broker_steps_path(&job->steps, "%.*s", (int)path.size, (const char *)path.data))
-            broker_steps_read(&job->steps, shadow_whole_found);
+            broker_steps_read(&job->steps, on_shadow_partitions);
     }
     rt_buf_fini(&full);
     rt_buf_fini(&path);
@@ -473,12 +474,12 @@ static bool names_check(struct broker_manage_request *request, const struct brok
 }
 
 static void get_run(struct manage_job *job) {
-    own_of(job)->policy = policy_of(job->request);
+    policy_job_of(job)->policy = policy_of(job->request);
     topic_find(job);
 }
 
 static void on_checked(struct manage_job *job) {
-    struct policy_job *own = own_of(job);
+    struct policy_job *own = policy_job_of(job);
     struct broker_manage_request *request = job->request;
     own->changes = true;
     own->value = request->value;
@@ -500,8 +501,8 @@ static void change_run(struct manage_job *job) {
         json_decref(request->value);
         request->value = NULL;
     }
-    own_of(job)->policy = policy_of(request);
-    policy_check_topic(job, own_of(job)->policy, on_checked);
+    policy_job_of(job)->policy = policy_of(request);
+    policy_check_topic(job, policy_job_of(job)->policy, on_checked);
 }
 
 const struct manage_operation manage_get_policy = {get_run, sizeof(struct policy_job), names_check};

@@ -24,12 +24,13 @@ static void on_namespace(struct broker_steps *steps, rt_err err) {
                         "Topic does not exist and cannot be auto-created");
 }
 
-static void not_created(struct manage_job *job) {
+static void not_created_refuse(struct manage_job *job) {
     if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
 }
 
-static void load_failed(struct manage_job *job, rt_err err) {
-    if (err == RT_ENOTFOUND && job->walk->plan.creates) return manage_visit_first(job, not_created);
+static void load_error_handle(struct manage_job *job, rt_err err) {
+    if (err == RT_ENOTFOUND && job->walk->plan.creates)
+        return manage_visit_first(job, not_created_refuse);
     if (err == RT_ENOTFOUND)
         return manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "Topic %s not found", job->full);
     manage_refuse(job, broker_manage_error_of_load(err), "Failed to load the topic: %s",
@@ -48,7 +49,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct manage_job *job = walk->job;
     if (err == RT_EAGAIN) return owner_find(job);
     if (err == RT_ENOTFOUND && job->partitions) return topic_walk_next(job);
-    if (err) return load_failed(job, err);
+    if (err) return load_error_handle(job, err);
     job->topic = wait->topic;
     broker_topic_hold(job->topic);
     walk->plan.each(job);
@@ -64,7 +65,7 @@ static void topic_load(struct manage_job *job) {
     }
     // Non-persistent topics exist only while they are used.
     if (!topic && !walk->name.is_persistent && !walk->plan.creates)
-        return job->partitions ? topic_walk_next(job) : load_failed(job, RT_ENOTFOUND);
+        return job->partitions ? topic_walk_next(job) : load_error_handle(job, RT_ENOTFOUND);
     // A dry run must not take the topic away from the deletion of its namespace. With force it may
     // open a damaged log, which then refuses all changes and is closed again.
     walk->wait = (struct broker_wait){.done = on_loaded,

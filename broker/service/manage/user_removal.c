@@ -47,7 +47,7 @@ static bool is_removed(const struct edit_job *self, const char *role) {
 // would judge the device without its rules and patterns.
 
 // The wait has steps, so that it does not delay a stop.
-static void closing_step(struct rt_timer *timer) {
+static void closing_fire(struct rt_timer *timer) {
     struct edit_job *self = rt_container_of(timer, struct edit_job, closing);
     if (self->job.management->is_stopping) return (void)edit_job_refuse(self, RT_ECANCELED);
     self->waited_ms += STOP_POLL_MS;
@@ -68,7 +68,7 @@ static void closing_step(struct rt_timer *timer) {
 
 static void closing_await(struct edit_job *self, manage_fn *closed) {
     self->closed = closed;
-    rt_timer_init(&self->closing, self->job.service->loop, closing_step, "manage.user_closing");
+    rt_timer_init(&self->closing, self->job.service->loop, closing_fire, "manage.user_closing");
     rt_timer_after(&self->closing, STOP_POLL_MS * RT_NS_PER_MS);
 }
 
@@ -85,7 +85,7 @@ static bool right_withdraw(struct edit_job *self, const char *space, const char 
     return !err;
 }
 
-static void keeper_step(struct rt_timer *timer) {
+static void withdrawal_fire(struct rt_timer *timer) {
     struct edit_job *self = rt_container_of(timer, struct edit_job, closing);
     if (self->job.management->is_stopping) return (void)edit_job_refuse(self, RT_ECANCELED);
     if (++self->keeper_waits > KEEPER_WAITS_MAX)
@@ -95,11 +95,11 @@ static void keeper_step(struct rt_timer *timer) {
 }
 
 // Returns true if `again` will repeat the step.
-static bool keeper_await(struct edit_job *self, manage_fn *again) {
+static bool withdrawal_await(struct edit_job *self, manage_fn *again) {
     if (!self->awaits_keeper) return false;
     self->awaits_keeper = false;
     self->closed = again;
-    rt_timer_init(&self->closing, self->job.service->loop, keeper_step, "manage.user_rights");
+    rt_timer_init(&self->closing, self->job.service->loop, withdrawal_fire, "manage.user_rights");
     rt_timer_after(&self->closing, KEEPER_POLL_MS * RT_NS_PER_MS);
     return true;
 }
@@ -143,13 +143,14 @@ static void entries_remove(struct edit_job *self) {
                                                     .merge = entry_remove, .done = edit_job_end});
 }
 
-static void spaces_list(struct edit_job *self, enum broker_table_kind kind) {
+static void namespaces_list(struct edit_job *self, enum broker_table_kind kind) {
     const struct broker_tables *tables = broker_service_tables(self->job.service);
-    while (broker_tables_space(tables, kind, self->space_count).size) self->space_count++;
+    while (broker_tables_namespace_at(tables, kind, self->space_count).size) self->space_count++;
     self->spaces =
         (const char **)rt_arena_zero(self->job.arena, self->space_count + 1, sizeof(*self->spaces));
     for (size_t i = 0; i < self->space_count; i++)
-        self->spaces[i] = rt_arena_text(self->job.arena, broker_tables_space(tables, kind, i));
+        self->spaces[i] =
+            rt_arena_text(self->job.arena, broker_tables_namespace_at(tables, kind, i));
 }
 
 // GROUPS AND TRANSACTIONAL IDS. They are handled after the grants, without which the role can claim
@@ -321,7 +322,7 @@ static void on_listed(struct broker_steps *steps, rt_err err) {
 static void children_list(struct broker_steps *steps, rt_err err) {
     struct edit_job *self = self_of(steps);
     if (has_failed(steps, err)) return;
-    if (keeper_await(self, place_begin)) return;
+    if (withdrawal_await(self, place_begin)) return;
     if (self->places->depth == DEPTH_MAX) return on_listed(steps, RT_ENOTFOUND);
     path_set(self, "/admin/policies", "");
     broker_steps_list(steps, on_listed);
@@ -371,7 +372,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
 static void place_begin(struct manage_job *job) {
     struct edit_job *self = edit_job_of(job);
     if (!self->places) {
-        spaces_list(self, BROKER_TABLE_OWNERS);
+        namespaces_list(self, BROKER_TABLE_OWNERS);
         return owners_replace_next(job);
     }
     if (!self->places->depth) return children_list(&job->steps, RT_OK);
@@ -411,17 +412,17 @@ static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **
     return RT_OK;
 }
 
-static void space_strip_next(struct manage_job *job);
+static void namespace_strip_next(struct manage_job *job);
 
 static void on_stripped(struct broker_table_edit *edit, rt_err err) {
     struct edit_job *self = edit_job_of_edit(edit);
     if (err != RT_ENOTFOUND && edit_job_refuse(self, err)) return;
-    if (keeper_await(self, space_strip_next)) return;
+    if (withdrawal_await(self, namespace_strip_next)) return;
     self->space_count--;
-    space_strip_next(&self->job);
+    namespace_strip_next(&self->job);
 }
 
-static void space_strip_next(struct manage_job *job) {
+static void namespace_strip_next(struct manage_job *job) {
     struct edit_job *self = edit_job_of(job);
     struct broker_table_item *items = self->edit.items;
     const struct broker_entry *entry;
@@ -441,9 +442,9 @@ static void space_strip_next(struct manage_job *job) {
     rt_buf_fini(&key);
     if (!count) {
         self->space_count--;
-        return manage_yield(job, space_strip_next);
+        return manage_yield(job, namespace_strip_next);
     }
-    if (!self->waited_ms) return closing_await(self, space_strip_next);
+    if (!self->waited_ms) return closing_await(self, namespace_strip_next);
     edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_RULES, space, items, count,
                                                     .merge = rules_strip, .done = on_stripped});
 }
@@ -455,8 +456,8 @@ static int64_t wall_ms(const struct edit_job *self) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(self->job.service->loop)) / RT_NS_PER_MS);
 }
 
-static rt_err removal_note(struct broker_table_edit *edit, size_t item, json_t **value,
-                           struct rt_why *why) {
+static rt_err removal_record(struct broker_table_edit *edit, size_t item, json_t **value,
+                             struct rt_why *why) {
     const struct edit_job *self = edit_job_of_edit(edit);
     const int64_t former_ms = json_integer_value(json_object_get(*value, "ms"));
     const int64_t now_ms = wall_ms(self);
@@ -477,15 +478,15 @@ static rt_err removal_note(struct broker_table_edit *edit, size_t item, json_t *
     return RT_OK;
 }
 
-static void on_noted(struct broker_table_edit *edit, rt_err err) {
+static void on_recorded(struct broker_table_edit *edit, rt_err err) {
     struct edit_job *self = edit_job_of_edit(edit);
     struct manage_job *job = &self->job;
     for (size_t i = 0; !err && i < self->removal_count; i++) err = edit->items[i].err;
     if (edit_job_refuse(self, err)) return;
-    spaces_list(self, BROKER_TABLE_RULES);
+    namespaces_list(self, BROKER_TABLE_RULES);
     self->places = rt_arena_zero(job->arena, 1, sizeof(*self->places));
     self->places->name = "";
-    space_strip_next(job);
+    namespace_strip_next(job);
 }
 
 // Appends some notes of the bucket of `key`, if that is crowded. They are chosen at random
@@ -497,11 +498,11 @@ static void neighbours_add(struct edit_job *self, struct rt_bytes key, struct rt
     const struct broker_entry *found;
     if (broker_tables_get(broker_service_tables(self->job.service), BROKER_TABLE_ENDS,
                           RT_BYTES("", 0), &table) ||
-        broker_table_neighbour(table, bucket, CROWDED_BUCKET, &found))
+        broker_table_bucket_entry(table, bucket, CROWDED_BUCKET, &found))
         return;
     for (unsigned i = 0; i < SAMPLES; i++) {
         const size_t at = rt_random_below(rt_loop_random(self->job.service->loop), CROWDED_BUCKET);
-        if (broker_table_neighbour(table, bucket, at, &found) ||
+        if (broker_table_bucket_entry(table, bucket, at, &found) ||
             !rt_bytes_starts_with(found->key, RT_BYTES_LITERAL(BROKER_REMOVAL_PREFIX)))
             continue;
         const struct broker_table_item item = {.key = rt_arena_copy(self->job.arena, found->key)};
@@ -509,7 +510,7 @@ static void neighbours_add(struct edit_job *self, struct rt_bytes key, struct rt
     }
 }
 
-static void removals_note(struct edit_job *self) {
+static void removals_record(struct edit_job *self) {
     struct rt_arena *arena = self->job.arena;
     struct rt_buf old = {0};
     struct rt_bytes *keys = rt_arena_zero(arena, self->removal_count, sizeof(*keys));
@@ -524,7 +525,7 @@ static void removals_note(struct edit_job *self) {
     rt_buf_fini(&old);
     edit_job_start(self,
                    (struct broker_table_edit){BROKER_TABLE_ENDS, .items = items, .count = count,
-                                              .merge = removal_note, .done = on_noted});
+                                              .merge = removal_record, .done = on_recorded});
 }
 
 void edit_job_remove_users(struct edit_job *self) {
@@ -536,5 +537,5 @@ void edit_job_remove_users(struct edit_job *self) {
     // Users of earlier releases may have these names, whose rights belong to other clients.
     json_object_del(job->scratch, "*");
     json_object_del(job->scratch, "ANONYMOUS");
-    removals_note(self);
+    removals_record(self);
 }

@@ -155,14 +155,14 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
         replication_group_flag(mirror, REPLICATION_GROUP_HAS_WAITED, true);
     if (self->settles && verdict != BROKER_MIRROR_OUTDATED && is_unchanged(self, mirror))
         replication_group_flag(mirror, PENDING, false);
-    if (verdict == BROKER_MIRROR_SEPARATE) replication_note_conflict(mirror);
+    if (verdict == BROKER_MIRROR_SEPARATE) replication_record_conflict(mirror);
     if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
         !mirror->is_fenced)
         broker_topic_unsubscribe(mirror, NULL);
     committing_end(self, verdict != BROKER_MIRROR_OUTDATED && !self->is_earlier);
 }
 
-static void coordinator_ask(struct committing *self, const struct broker_subscription *mirror) {
+static void coordinator_call(struct committing *self, const struct broker_subscription *mirror) {
     const struct broker_topic *topic = mirror->topic;
     struct broker_mirror_commit commit = self->commit;
     commit.shown = broker_mirror_state(mirror).offset;
@@ -192,7 +192,7 @@ static void on_flushed(struct managed_op *op, rt_err err) {
     if (!err && mirror && broker_mirror_state(mirror).offset == self->commit.shown &&
         replication_group_load(mirror).epoch == self->epoch &&
         replication_group_load(mirror).arrived == self->commit.offset)
-        coordinator_ask(self, mirror);
+        coordinator_call(self, mirror);
     else
         committing_end(self, false);
     broker_topic_drop(topic);
@@ -209,7 +209,7 @@ static void arrived_store(struct committing *self, struct broker_subscription *m
 
 static void commit_keep(struct committing *self, const struct broker_subscription *mirror) {
     self->settles = true;
-    coordinator_ask(self, mirror);
+    coordinator_call(self, mirror);
 }
 
 static void commit_replace(struct committing *self, struct broker_subscription *mirror) {
@@ -233,7 +233,7 @@ static void record_seek(struct committing *self, const struct broker_subscriptio
     self->query = (struct broker_offset_query){
         .question = {BROKER_OFFSET_NEXT_RECORD, from, .reads_uncommitted = true},
         .done = on_record};
-    broker_offsets_ask(mirror->topic, &self->query);
+    broker_offsets_query(mirror->topic, &self->query);
 }
 
 // The cursor may have advanced meanwhile; the next round commits that.
@@ -301,7 +301,7 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
         reason == REPLICATION_COMMIT_RENEWS ? BROKER_MIRROR_RENEWS : BROKER_MIRROR_CHECKS;
     if (is_deleted) self->commit.act = BROKER_MIRROR_REMOVES;
     if (is_deleted || !is_pending) {
-        coordinator_ask(self, mirror);
+        coordinator_call(self, mirror);
         return true;
     }
     const struct broker_ledger_list *spans = managed_ledger_spans(mirror->topic->log);
@@ -309,7 +309,7 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
         .question = {BROKER_OFFSET_BEHIND_POSITION,
                      .position = broker_position_of(spans, self->done), .reads_uncommitted = true},
         .done = on_offset};
-    broker_offsets_ask(mirror->topic, &self->query);
+    broker_offsets_query(mirror->topic, &self->query);
     return true;
 }
 
@@ -377,10 +377,10 @@ static void on_awaited_topic(struct broker_wait *wait, rt_err err) {
                      .position = broker_position_of(managed_ledger_spans(topic->log), self->done),
                      .reads_uncommitted = true},
         .done = on_awaited_offset};
-    broker_offsets_ask(topic, &self->query);
+    broker_offsets_query(topic, &self->query);
 }
 
-static void awaited_run(struct broker_remote_request *request) {
+static void awaited_serve(struct broker_remote_request *request) {
     struct awaited *self = RT_NEW(struct awaited);
     self->request = request;
     if (!request->topic->is_persistent) return awaited_end(self, RT_OK, -1);
@@ -390,6 +390,6 @@ static void awaited_run(struct broker_remote_request *request) {
 
 void broker_mirror_commits_serve(struct broker_service *service) {
     broker_remote_handler_add(service, &(struct broker_remote_handler){
-                                           .name = BROKER_MIRROR_AWAITED, .run = awaited_run});
+                                           .name = BROKER_MIRROR_AWAITED, .run = awaited_serve});
     replication_serve_mirrors(service->topics, commit_start, service);
 }

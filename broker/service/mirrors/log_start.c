@@ -39,7 +39,7 @@ static void cut_end(struct cut *self, rt_err err) {
     struct broker_offset_query *asked = self->asked;
     if (!err && topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
     if (asked && err) asked->done(asked, err);
-    if (asked && !err) broker_offsets_ask(topic, asked);
+    if (asked && !err) broker_offsets_query(topic, asked);
     if (!asked && mirror) replication_mirror_committed(mirror, !err);
     rt_arena_fini(&self->arena);
     rt_free(self);
@@ -60,7 +60,7 @@ static void on_mirror(struct broker_wait *wait, rt_err err) {
     struct broker_subscription *mirror = mirror_of(self);
     if (err || !mirror) return cut_end(self, RT_EAGAIN);
     replication_group_flag(mirror, REPLICATION_GROUP_IS_COMMON, true);
-    replication_mirror_put_back(mirror);
+    replication_mirror_reset_to_trusted(mirror);
     (void)broker_subscription_pass(mirror, answer->ordinal);
     if (offset > answer->offset && offset - answer->offset < self->query.messages)
         broker_subscription_ack_before(mirror, answer->ordinal + 1,
@@ -89,14 +89,14 @@ static void on_position(struct broker_offset_query *query, rt_err err) {
                            &self->wait);
 }
 
-static void position_ask(struct cut *self) {
+static void position_query(struct cut *self) {
     const int64_t offset = self->asked->question.value;
     self->query =
         (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_TO_POSITION,
                                                   .value = offset == -1 ? INT64_MAX : offset,
                                                   .reads_uncommitted = true},
                                      .done = on_position};
-    broker_offsets_ask(self->topic, &self->query);
+    broker_offsets_query(self->topic, &self->query);
 }
 
 // FOR ANOTHER CLUSTER: the log start rises to the first record that the other cluster has not
@@ -107,7 +107,7 @@ static void position_ask(struct cut *self) {
 static void groups_advance(const struct cut *self) {
     for (struct broker_subscription *at = self->topic->subscriptions; at; at = at->hh.next) {
         if (!at->is_mirror || broker_mirror_is_of_log_start(at) ||
-            !replication_position_travels(at) || replication_mirror_is_displaced(at))
+            !replication_position_is_replicated(at) || replication_mirror_is_displaced(at))
             continue;
         const int64_t shown = broker_mirror_state(at).offset;
         const uint64_t done = broker_subscription_acks(at)->done;
@@ -143,17 +143,17 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
                                                        .value = self->below,
                                                        .reads_uncommitted = true},
                                           .done = on_deleted};
-    broker_offsets_ask(self->topic, query);
+    broker_offsets_query(self->topic, query);
 }
 
-static void offset_ask(struct cut *self) {
+static void offset_query(struct cut *self) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     if (self->done < broker_ledger_list_first(spans)) return arrival_end(self, RT_OK);  // trimmed
     self->query = (struct broker_offset_query){
         .question = {BROKER_OFFSET_BEHIND_POSITION,
                      .position = broker_position_of(spans, self->done), .reads_uncommitted = true},
         .done = on_offset};
-    broker_offsets_ask(self->topic, &self->query);
+    broker_offsets_query(self->topic, &self->query);
 }
 
 // WHETHER DELETIONS TRAVEL. Reports do not name compacted records.
@@ -169,7 +169,7 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     json_t *options = NULL;
     broker_deadline_stop(&self->deadline);
     if (!err) err = rt_json_parse(op->data, &options, NULL);
-    bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    bool travels = broker_definition_kind_is_replicated(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
     travels &= !replication_groups_stay_local(self->topic);
     travels &= self->asked || !is_late(self);
@@ -178,7 +178,7 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     if ((err && err != RT_ENOTFOUND) || self->topic->state != BROKER_TOPIC_READY)
         return cut_end(self, RT_EAGAIN);
     if (travels && !broker_offsets_are_compacted(self->topic))
-        return (self->asked ? position_ask : offset_ask)(self);
+        return (self->asked ? position_query : offset_query)(self);
     (self->asked ? cut_end : arrival_end)(self, RT_OK);
 }
 
@@ -204,7 +204,7 @@ static struct cut *cut_start(struct broker_service *service, struct broker_topic
 void broker_log_start_raise(struct broker_service *service, struct broker_topic *topic,
                             struct broker_offset_query *query) {
     if (!topic->settings.replicates || managed_ledger_is_shadow(topic->log))
-        return broker_offsets_ask(topic, query);
+        return broker_offsets_query(topic, query);
     cut_start(service, topic)->asked = query;
 }
 

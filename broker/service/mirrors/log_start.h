@@ -10,7 +10,7 @@
 #include "broker/topic/batch_front.h"
 #include "broker/topic/subscription.h"
 
-// As broker_offsets_ask, for a client's BROKER_OFFSET_DELETE_BELOW.
+// As broker_offsets_query, for a client's BROKER_OFFSET_DELETE_BELOW.
 void broker_log_start_raise(struct broker_service *service, struct broker_topic *topic,
                             struct broker_offset_query *query);
 // The replication_commit_fn of the mirror BROKER_LOG_START_MIRROR.

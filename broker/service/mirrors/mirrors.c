@@ -97,7 +97,7 @@ static bool is_of_client(int64_t offset, struct replication_group *group) {
 }
 
 // The cursor also has what was consumed in other clusters, so it goes back only if the group does.
-static void travelling_place(struct move *move, struct broker_subscription *mirror) {
+static void replicated_mirror_place(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     struct replication_group group = replication_group_load(mirror);
     const int64_t offset = move->state.offset;
@@ -133,8 +133,8 @@ static void mirror_place(struct move *move, struct broker_subscription *mirror) 
     if (!mirror->is_mirror) return move_end(move, RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
     if (replication_group_claim(mirror, move->born_ms)) cursor_place(move, mirror, true);
-    if (mirror->topic->settings.replicates && replication_position_travels(mirror)) {
-        travelling_place(move, mirror);
+    if (mirror->topic->settings.replicates && replication_position_is_replicated(mirror)) {
+        replicated_mirror_place(move, mirror);
     } else {
         cursor_place(move, mirror, needs_reset(move, mirror));
         if (replication_mirror_is_displaced(mirror)) replication_mirror_trust(mirror);
@@ -148,7 +148,7 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     if (err || move->topic->state != BROKER_TOPIC_READY)
         return move_end(move, err ? err : RT_EAGAIN);
     if (wait->subscription->is_mirror)
-        replication_group_note_creation(wait->subscription, move->born_ms);
+        replication_group_record_creation(wait->subscription, move->born_ms);
     mirror_place(move, wait->subscription);
 }
 
@@ -166,14 +166,15 @@ static void on_removed(struct broker_ending *ending, rt_err err) {
 }
 
 static void mirror_remove(struct move *move, struct broker_subscription *mirror) {
-    if (!mirror) return move_end(move, broker_topic_subscribing(move->topic) ? RT_EAGAIN : RT_OK);
+    if (!mirror)
+        return move_end(move, broker_topic_subscribing_count(move->topic) ? RT_EAGAIN : RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
     if (move->is_deleted) replication_group_deleted(mirror);
     move->ending.done = on_removed;
     broker_topic_unsubscribe(mirror, &move->ending);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct move *move = rt_container_of(wait, struct move, wait);
     if (err) return move_end(move, err == RT_ENOTFOUND ? RT_OK : err);
     struct broker_topic *topic = move->topic = wait->topic;
@@ -189,17 +190,17 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     // A replicated position has to be exact, or the group would read records twice elsewhere. It
     // must not pass deleted records either, which another cluster may still have.
     const bool avoids_store =
-        !topic->settings.replicates || (mirror && !replication_position_travels(mirror));
+        !topic->settings.replicates || (mirror && !replication_position_is_replicated(mirror));
     move->query = (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_TO_POSITION,
                                                             .value = move->state.offset,
                                                             .reads_uncommitted = true,
                                                             .avoids_store = avoids_store,
                                                             .finds_deleted = !avoids_store},
                                                .done = on_position};
-    broker_offsets_ask(topic, &move->query);
+    broker_offsets_query(topic, &move->query);
 }
 
-static void move_run(struct broker_remote_request *request) {
+static void move_serve(struct broker_remote_request *request) {
     struct rt_reader reader = rt_reader_over(request->bytes);
     struct move *move = RT_NEW(struct move);
     struct rt_reader key = rt_reader_over(request->key);
@@ -213,7 +214,7 @@ static void move_run(struct broker_remote_request *request) {
     bool has_name = broker_mirror_traits_of(move->name) && broker_subscription_is_valid(move->name);
     if (!has_name || !request->topic->is_persistent || broker_topic_is_internal(request->topic))
         return move_end(move, RT_OK);
-    move->wait.done = on_topic;
+    move->wait.done = on_topic_loaded;
     broker_topic_get(request->service->topics, request->topic, &move->wait, false);
 }
 
@@ -223,6 +224,6 @@ bool broker_mirrors_are_served(const struct broker_service *service) {
 
 void broker_mirrors_serve(struct broker_service *service) {
     broker_remote_handler_add(service,
-                              &(struct broker_remote_handler){.name = HANDLER, .run = move_run});
+                              &(struct broker_remote_handler){.name = HANDLER, .run = move_serve});
     broker_mirror_commits_serve(service);
 }

@@ -30,8 +30,9 @@ void broker_net_conn_log(struct broker_net_conn *conn, const char *event, const 
     rt_buf_fini(&line);
 }
 
-void broker_net_each(struct broker_net_loop *home,
-                     void (*visit)(struct broker_net_conn *conn, void *context), void *context) {
+void broker_net_each_conn(struct broker_net_loop *home,
+                          void (*visit)(struct broker_net_conn *conn, void *context),
+                          void *context) {
     struct rt_list *lists[] = {&home->anonymous, &home->logged_in, &home->ending};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         rt_list_each_safe (node, lists[i]) visit(broker_net_conn_of(node), context);
@@ -55,7 +56,7 @@ static void deadline_arm(struct broker_net_loop *home) {
 }
 
 // The timer may fire early, since it is not reset when the first connection of a queue leaves.
-static void time_restart(struct broker_net_conn *conn) {
+static void timeout_restart(struct broker_net_conn *conn) {
     struct broker_net_loop *home = conn->home;
     struct rt_list *queue = conn->is_logged_in ? &home->logged_in : &home->anonymous;
     bool was_empty = rt_list_is_empty(queue);
@@ -66,7 +67,7 @@ static void time_restart(struct broker_net_conn *conn) {
 }
 
 void broker_net_conn_touch(struct broker_net_conn *conn) {
-    if (conn->is_logged_in && !conn->is_ending) time_restart(conn);
+    if (conn->is_logged_in && !conn->is_ending) timeout_restart(conn);
 }
 
 void broker_net_conn_logged_in(struct broker_net_conn *conn) {
@@ -83,7 +84,8 @@ void broker_net_conn_mark_ending(struct broker_net_conn *conn) {
 }
 
 static void conn_time_out(struct broker_net_conn *conn) {
-    if (protocol_of(conn)->is_busy && protocol_of(conn)->is_busy(conn)) return time_restart(conn);
+    if (protocol_of(conn)->is_busy && protocol_of(conn)->is_busy(conn))
+        return timeout_restart(conn);
     broker_net_conn_mark_ending(conn);
     if (conn->is_logged_in) return rt_conn_finish(&conn->stream);
     broker_net_conn_log(conn, "closed a connection", "the client has not logged in",
@@ -158,7 +160,7 @@ void broker_net_conn_accept(struct broker_net_conn *conn,
     options.tls = broker_net_conn_endpoint(conn)->has_tls ? &home->net->tls : NULL;
     home->conn_count++;
     rt_list_init(&conn->link);
-    time_restart(conn);
+    timeout_restart(conn);
     rt_conn_accept(&conn->stream, home->loop, incoming->socket, &home->net->events, &options);
     rt_conn_await_login(&conn->stream);
     if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);

@@ -42,7 +42,7 @@ static rt_err endpoint_parse(struct rt_bytes entry, const struct broker_endpoint
     return RT_OK;
 }
 
-static rt_err entry_blame(struct rt_bytes entry, struct rt_why *why) {
+static rt_err error_prefix_entry(struct rt_bytes entry, struct rt_why *why) {
     return rt_why_prefix(why, RT_EINVAL, "%.*s", (int)entry.size, (const char *)entry.data);
 }
 
@@ -54,7 +54,8 @@ rt_err broker_endpoints_parse(const char *list, const struct broker_endpoint_syn
     for (struct rt_bytes entry; (entry = rt_comma_list_next(&list)).size; (*count)++) {
         if (*count == syntax->count_max)
             return rt_why_set(why, RT_EINVAL, "there are more than %zu entries", syntax->count_max);
-        if (endpoint_parse(entry, syntax, &endpoints[*count], why)) return entry_blame(entry, why);
+        if (endpoint_parse(entry, syntax, &endpoints[*count], why))
+            return error_prefix_entry(entry, why);
     }
     return RT_OK;
 }

@@ -149,7 +149,8 @@ void broker_net_conn_log(struct broker_net_conn *conn, const char *event, const 
 
 // Visits the open connections of a loop. `visit` must not call broker_net_conn_touch(). It may log
 // its own connection in, which is then visited again.
-void broker_net_each(struct broker_net_loop *home,
-                     void (*visit)(struct broker_net_conn *conn, void *context), void *context);
+void broker_net_each_conn(struct broker_net_loop *home,
+                          void (*visit)(struct broker_net_conn *conn, void *context),
+                          void *context);
 
 #endif

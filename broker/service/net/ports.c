@@ -92,7 +92,7 @@ rt_err broker_net_listen(struct broker_net *net, const struct broker_endpoint *e
     if (options->listener->tls) net->tls = *options->listener->tls;
     net->tls.resumes_sessions = options->resumes_tls_sessions;
     net->port_events =
-        (struct rt_listener_events){net->events.name, on_incoming, broker_net_port_closed};
+        (struct rt_listener_events){net->events.name, on_incoming, broker_net_on_port_closed};
     net->endpoints = endpoints;
     net->ports = rt_alloc_zero(count, sizeof(*net->ports));
     for (; net->open_count < count; net->open_count++) {

@@ -37,6 +37,6 @@ void broker_net_conns_init(struct broker_net *net);
 void broker_net_conn_mark_ending(struct broker_net_conn *conn);
 
 // stop.c
-void broker_net_port_closed(struct rt_listener *socket);
+void broker_net_on_port_closed(struct rt_listener *socket);
 
 #endif

@@ -13,7 +13,7 @@ static void count_down(struct broker_net *net) {
     if (--net->awaited == 0) rt_defer(net->options.loop, net->done);
 }
 
-void broker_net_port_closed(struct rt_listener *socket) {
+void broker_net_on_port_closed(struct rt_listener *socket) {
     count_down(rt_container_of(socket, struct broker_net_port, socket)->net);
 }
 

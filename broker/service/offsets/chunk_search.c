@@ -121,7 +121,7 @@ static void entry_examine(struct broker_chunk_search *search, struct rt_slice en
 
 // Handles lost entries. A single one may belong to another producer, and is skipped. More are a
 // whole ledger or were trimmed, and end the search.
-static void loss_pass(struct broker_chunk_search *search, uint64_t lost) {
+static void lost_entries_skip(struct broker_chunk_search *search, uint64_t lost) {
     search->stride = 1;
     if (lost > search->read.first)
         search->floor = lost;
@@ -133,7 +133,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     struct broker_chunk_search *search = rt_container_of(read, struct broker_chunk_search, read);
     uint64_t lost = broker_offsets_last_lost(search->topic, read, err);
     if (lost) {
-        loss_pass(search, lost);
+        lost_entries_skip(search, lost);
         err = RT_OK;
     } else if (!err && read->count < read->count_max) {
         search->stride = read->count_max / 2;  // the read has not reached the place

@@ -7,22 +7,22 @@ enum { ROOM_POLL_MS = 50 };
 // Reads stop when memory is tight, but copies only when the limit is exceeded, so most reads are
 // not in vain. The entries and the rest of their slabs do not count, or a large one would wait for
 // itself.
-bool broker_copy_has_room(const struct rt_budget *flight, size_t bytes) {
+bool broker_copy_has_memory(const struct rt_budget *flight, size_t bytes) {
     return bytes <= SMALL_BYTES ||
            rt_budget_used(flight) <= rt_budget_room(flight) + bytes + bytes / 4;
 }
 
-static void on_memory(struct rt_account_wait *memory) {
+static void on_memory_available(struct rt_account_wait *memory) {
     struct broker_copy_wait *wait = rt_container_of(memory, struct broker_copy_wait, memory);
     rt_timer_cancel(&wait->timer);
     wait->done(wait, true);
 }
 
 // Polls for memory, since the account's queue moves only while memory is not tight.
-static void on_check(struct rt_timer *timer) {
+static void check_fire(struct rt_timer *timer) {
     struct broker_copy_wait *wait = rt_container_of(timer, struct broker_copy_wait, timer);
     const bool has_room =
-        broker_copy_has_room(rt_flight_budget(timer->loop, wait->account), wait->bytes);
+        broker_copy_has_memory(rt_flight_budget(timer->loop, wait->account), wait->bytes);
     if (!has_room && rt_loop_now(timer->loop) < wait->end_ns)
         return rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
     rt_account_wait_cancel(&wait->memory);
@@ -31,9 +31,9 @@ static void on_check(struct rt_timer *timer) {
 
 void broker_copy_wait_start(struct broker_copy_wait *wait, struct rt_loop *loop) {
     wait->end_ns = rt_loop_now(loop) + TIMEOUT_MS * RT_NS_PER_MS;
-    rt_timer_init(&wait->timer, loop, on_check, "service.copy_wait");
+    rt_timer_init(&wait->timer, loop, check_fire, "service.copy_wait");
     rt_timer_after(&wait->timer, ROOM_POLL_MS * RT_NS_PER_MS);
-    rt_account_await_memory(wait->account, loop, &wait->memory, on_memory);
+    rt_account_await_memory(wait->account, loop, &wait->memory, on_memory_available);
 }
 
 void broker_copy_wait_cancel(struct broker_copy_wait *wait) {

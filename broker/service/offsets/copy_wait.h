@@ -9,7 +9,7 @@
 #include "runtime/loop.h"
 
 // Whether entries of this size may be copied now. Small ones always may.
-bool broker_copy_has_room(const struct rt_budget *flight, size_t bytes);
+bool broker_copy_has_memory(const struct rt_budget *flight, size_t bytes);
 
 struct broker_copy_wait {
     struct rt_account *account;  // the caller holds it

@@ -45,7 +45,7 @@ static void serving_end(struct serving *self, enum broker_offset_outcome outcome
 
 static void on_offset(struct broker_offset_query *query, rt_err err);
 
-static void hits_number(struct serving *self) {
+static void hit_offsets_find(struct serving *self) {
     if (self->numbered == self->count) return serving_end(self, BROKER_OFFSETS_OK);
     if (self->search.topic->state != BROKER_TOPIC_READY)
         return serving_end(self, BROKER_OFFSETS_NOT_HERE);
@@ -54,7 +54,7 @@ static void hits_number(struct serving *self) {
     self->query = (struct broker_offset_query){
         .question = {.subject = BROKER_OFFSET_BEHIND_POSITION, .position = before},
         .done = on_offset};
-    broker_offsets_ask(self->search.topic, &self->query);
+    broker_offsets_query(self->search.topic, &self->query);
 }
 
 // Leaves out an entry that was trimmed meanwhile, which would get the offset of a later one.
@@ -67,7 +67,7 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
         rt_write_be64(&w, (uint64_t)query->answer.offset + found->index);
         rt_write_be64(&w, found->publish_ms);
     }
-    hits_number(self);
+    hit_offsets_find(self);
 }
 
 static bool on_hit(struct trace_key_search *search, const struct trace_hit *hit) {
@@ -86,7 +86,7 @@ static void on_searched(struct trace_key_search *search) {
     if (search->err == RT_ECLOSED) return serving_end(self, BROKER_OFFSETS_NOT_HERE);
     rt_buf_append(&self->answer, RT_BYTES(&is_partial, sizeof(is_partial)));
     if (self->count > BROKER_KEY_HITS_MAX) self->numbered = self->count - BROKER_KEY_HITS_MAX;
-    hits_number(self);
+    hit_offsets_find(self);
 }
 
 static void on_loaded(struct broker_wait *wait, rt_err err) {
@@ -161,8 +161,8 @@ static void hit_add(struct broker_key_query *self, struct broker_key_hit hit) {
     if (at < BROKER_KEY_HITS_MAX) self->hits[at] = hit;
 }
 
-static bool on_answer(struct broker_fan_out *fan_out, size_t index,
-                      const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_reply(struct broker_fan_out *fan_out, size_t index,
+                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct broker_key_query *self = query_of(fan_out);
     struct rt_reader r = rt_reader_over(refusal ? RT_BYTES(NULL, 0) : answer);
     self->is_partial |= rt_read_u8(&r) != 0;
@@ -175,7 +175,7 @@ static bool on_answer(struct broker_fan_out *fan_out, size_t index,
     return false;
 }
 
-static void on_all_answered(struct broker_fan_out *fan_out) {
+static void on_all_replies(struct broker_fan_out *fan_out) {
     query_of(fan_out)->done(query_of(fan_out));
 }
 
@@ -186,7 +186,7 @@ void broker_key_query_start(struct broker_service *service, struct broker_key_qu
                                              .concurrency = CONCURRENT_PARTITIONS,
                                              .retry_ms = CALL_TIMEOUT_MS,
                                              .prepare = call_prepare,
-                                             .answered = on_answer,
-                                             .done = on_all_answered};
+                                             .answered = on_reply,
+                                             .done = on_all_replies};
     (void)broker_fan_out_start(service, &query->fan_out);  // the first call is never left out
 }

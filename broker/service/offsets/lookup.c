@@ -50,7 +50,7 @@ static void visit_return(struct visit *visit, enum broker_offset_outcome outcome
     rt_post(visit->near->loop, &visit->travel);
 }
 
-static void on_answer(struct broker_offset_query *query, rt_err err) {
+static void on_query_done(struct broker_offset_query *query, rt_err err) {
     struct visit *visit = rt_container_of(query, struct visit, query);
     bool deletes = query->question.subject == BROKER_OFFSET_DELETE_BELOW;
     if (deletes && err == RT_EINVAL) return visit_return(visit, BROKER_OFFSETS_OUT_OF_RANGE);
@@ -67,7 +67,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
         return visit_return(visit, BROKER_OFFSETS_NONE);
     if (visit->query.question.subject == BROKER_OFFSET_DELETE_BELOW)
         return broker_log_start_raise(visit->far, wait->topic, &visit->query);
-    broker_offsets_ask(wait->topic, &visit->query);
+    broker_offsets_query(wait->topic, &visit->query);
 }
 
 static void on_arrived(struct rt_task *task) {
@@ -86,7 +86,8 @@ void broker_offset_lookup_start(struct broker_service *service, const struct bro
     visit->lookup = lookup;
     visit->only_looks = lookup->only_looks;
     visit->wait.done = on_loaded;
-    visit->query = (struct broker_offset_query){.question = lookup->question, .done = on_answer};
+    visit->query =
+        (struct broker_offset_query){.question = lookup->question, .done = on_query_done};
     rt_buf_append(&visit->full_name, name->full);
     broker_service_ref(service);
     broker_deadline_start(&visit->deadline, service, LOOKUP_MAX_MS, on_deadline);

@@ -65,8 +65,8 @@ static enum broker_offset_outcome head_read(struct rt_reader *r,
 }
 
 // A refusal lets the caller look the owner up again.
-static void call_answer(struct broker_remote_request *request, enum broker_offset_outcome outcome,
-                        struct rt_buf *bytes) {
+static void call_reply(struct broker_remote_request *request, enum broker_offset_outcome outcome,
+                       struct rt_buf *bytes) {
     broker_remote_answer(request,
                          outcome == BROKER_OFFSETS_NOT_HERE ? broker_offset_refusal(outcome) : NULL,
                          rt_buf_bytes(bytes));
@@ -98,7 +98,7 @@ static void on_looked_up(struct broker_offset_lookup *lookup, enum broker_offset
     number_write(&w, lookup->answer.position.ledger);
     number_write(&w, lookup->answer.position.entry);
     number_write(&w, (int64_t)lookup->answer.ordinal);
-    call_answer(self->request, outcome, &bytes);
+    call_reply(self->request, outcome, &bytes);
     rt_free(self);
 }
 
@@ -131,8 +131,8 @@ struct sent_lookup {
     struct broker_service *service;
 };
 
-static void on_lookup_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                             struct rt_bytes bytes) {
+static void on_lookup_reply(struct broker_retried_call *call, const struct broker_refusal *refusal,
+                            struct rt_bytes bytes) {
     struct sent_lookup *self = rt_container_of(call, struct sent_lookup, call);
     struct broker_offset_answer *answer = &self->lookup->answer;
     struct rt_reader r = rt_reader_over(refusal ? RT_BYTES(NULL, 0) : bytes);
@@ -168,7 +168,7 @@ void broker_offset_lookup_at_owner(struct broker_service *service, const struct 
     self->call = (struct broker_retried_call){
         .remote = {.handler = LOOKUP_HANDLER, .topic = name->full, .bytes = rt_buf_bytes(&bytes)},
         .retry_ms = BROKER_OWNER_TIMEOUT_MS,
-        .done = on_lookup_answer};
+        .done = on_lookup_reply};
     broker_service_ref(service);
     broker_retried_call_start(service, &self->call);
     rt_buf_fini(&bytes);
@@ -211,8 +211,8 @@ static struct rt_slice chunks_join(const struct broker_polled_entry *entry, stru
     return joined;
 }
 
-struct broker_owner_result broker_owner_poll_take(struct broker_owner_poll *self,
-                                                  struct broker_service *service) {
+struct broker_owner_result broker_owner_poll_collect(struct broker_owner_poll *self,
+                                                     struct broker_service *service) {
     const struct broker_polled *polled = &self->item->polled;
     struct broker_owner_result result = {
         .outcome = self->item->outcome,
@@ -240,7 +240,8 @@ struct served_read {
 
 static void on_polled(struct broker_poll_round *round) {
     struct served_read *self = rt_container_of(round, struct served_read, poll.round);
-    struct broker_owner_result result = broker_owner_poll_take(&self->poll, self->request->service);
+    struct broker_owner_result result =
+        broker_owner_poll_collect(&self->poll, self->request->service);
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
     broker_owner_poll_close(&self->poll);
@@ -253,7 +254,7 @@ static void on_polled(struct broker_poll_round *round) {
         broker_sized_write(&w, rt_slice_bytes(entry->bytes));
     }
     broker_polled_reset(&result.polled, 0);
-    call_answer(self->request, result.outcome, &bytes);
+    call_reply(self->request, result.outcome, &bytes);
     rt_free(self);
 }
 

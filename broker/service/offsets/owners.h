@@ -56,8 +56,8 @@ struct broker_owner_poll {
 void broker_owner_poll_start(struct broker_owner_poll *self, struct broker_service *service,
                              const struct broker_name *name, const struct broker_owner_read *read);
 // Called in `done`. After a failure the poll has been closed.
-struct broker_owner_result broker_owner_poll_take(struct broker_owner_poll *self,
-                                                  struct broker_service *service);
+struct broker_owner_result broker_owner_poll_collect(struct broker_owner_poll *self,
+                                                     struct broker_service *service);
 void broker_owner_poll_close(struct broker_owner_poll *self);  // between rounds; harmless if zeroed
 
 #endif

@@ -101,7 +101,7 @@ static void on_woken(struct rt_task *task) {
     round_continue(worker->poll);
 }
 
-static void on_waited(struct rt_timer *timer) {
+static void wait_fire(struct rt_timer *timer) {
     struct broker_poll *poll = rt_container_of(timer, struct broker_poll, wait);
     poll->is_due |= rt_loop_now(poll->service->loop) >= poll->deadline_ns;
     round_continue(poll);
@@ -143,8 +143,8 @@ static void item_change(struct broker_worker_item *item, enum broker_item_mode m
     rt_list_push_back(&worker->changes, &item->change_link);
 }
 
-static struct broker_poll_worker *worker_of(struct broker_poll *poll,
-                                            struct broker_service *service) {
+static struct broker_poll_worker *worker_get_or_add(struct broker_poll *poll,
+                                                    struct broker_service *service) {
     struct broker_poll_worker *worker = poll->workers[service->index];
     if (worker) return worker;
     worker = poll->workers[service->index] = RT_NEW(struct broker_poll_worker);
@@ -168,7 +168,7 @@ struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
         poll->account = rt_account_get(rt_loop_machine(poll->service->loop), name->tenant);
     }
     memcpy(item->full_name, name->full.data, name->full.size);
-    item->worker = worker_of(poll, broker_service_of_topic(poll->service, name));
+    item->worker = worker_get_or_add(poll, broker_service_of_topic(poll->service, name));
     item->shown.context = context;
     item->shown.outcome = BROKER_OFFSETS_NOT_KNOWN;
     item->reader.service = item->worker->service;
@@ -214,7 +214,7 @@ struct broker_poll *broker_poll_new(struct broker_service *service, bool reads_u
         rt_alloc_zero(1, sizeof(*poll) + service->count * sizeof(poll->workers[0]));
     poll->service = service;
     poll->reads_uncommitted = reads_uncommitted;
-    rt_timer_init(&poll->wait, service->loop, on_waited, "service.poll_wait");
+    rt_timer_init(&poll->wait, service->loop, wait_fire, "service.poll_wait");
     broker_service_ref(service);
     return poll;
 }

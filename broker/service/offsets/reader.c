@@ -94,7 +94,7 @@ static enum broker_reader_state end_confirm(struct broker_offset_reader *self) {
         .subject = BROKER_OFFSET_CONFIRMED_END, .reads_uncommitted = true};
     confirmation->query.done = on_confirmed;
     self->base.is_working = true;
-    broker_offsets_ask(self->base.topic, &confirmation->query);
+    broker_offsets_query(self->base.topic, &confirmation->query);
     return BROKER_READER_BUSY;
 }
 
@@ -139,7 +139,7 @@ static size_t size_when_sent(const struct broker_entry_facts *facts, size_t stor
 
 // Logs that a message without its first chunks is left out. Pulsar's clients drop such a message,
 // too.
-static void incomplete_pass(struct broker_offset_reader *self) {
+static void incomplete_chunks_skip(struct broker_offset_reader *self) {
     if (rt_log_allows(&self->service->log_limit, "offsets"))
         rt_log_warn("offsets",
                     "a reader leaves out a chunked message whose first chunks are gone topic=%.*s "
@@ -149,19 +149,19 @@ static void incomplete_pass(struct broker_offset_reader *self) {
     chunks_forget(self);
 }
 
-static bool entry_take(struct broker_offset_reader *self, struct broker_subscription *view,
-                       const struct broker_walked_entry *entry) {
+static bool entry_append(struct broker_offset_reader *self, struct broker_subscription *view,
+                         const struct broker_walked_entry *entry) {
     const struct broker_entry_facts *facts = &entry->facts;
     if (facts->is_chunk && !chunks_are_found(self, entry)) return false;
     if (facts->is_chunk && self->chunks->is_incomplete) {
-        incomplete_pass(self);
+        incomplete_chunks_skip(self);
         return true;
     }
     struct rt_buf chunks = facts->is_chunk ? self->chunks->payload : (struct rt_buf){0};
     size_t stored_size = chunks.size ? chunks.size : entry->stored->payload.size;
     size_t size = size_when_sent(facts, stored_size);
     const struct broker_stored sent = {stored_size, facts->messages, facts->is_chunk};
-    if (!broker_reader_take(&self->base, view, &sent, size)) return false;
+    if (!broker_reader_admit_entry(&self->base, view, &sent, size)) return false;
     struct rt_charge charge = {0};
     if (facts->is_chunk) {
         charge = self->chunks->charge;
@@ -191,17 +191,17 @@ static bool entry_visit(struct broker_offset_walk *walk, const struct broker_wal
     }
     enum broker_dispatch_decision decision = BROKER_DISPATCH_SKIP;
     self->base.next = next_ordinal(self);
-    broker_reader_stand_in(&self->base, &view);
+    broker_reader_view_init(&self->base, &view);
     if (!entry->facts.is_chunk || broker_entry_is_last_chunk(&entry->facts))
-        decision = broker_reader_sees(&self->base, &view, entry->stored, &entry->facts,
-                                      entry->behind.compacted_ledger >= 0);
+        decision = broker_reader_filter_entry(&self->base, &view, entry->stored, &entry->facts,
+                                              entry->behind.compacted_ledger >= 0);
     if (decision == BROKER_DISPATCH_WAIT) return false;
-    if (decision == BROKER_DISPATCH_SEND && !entry_take(self, &view, entry)) return false;
+    if (decision == BROKER_DISPATCH_SEND && !entry_append(self, &view, entry)) return false;
     self->polled.end = entry->behind.point.offset;
     return true;
 }
 
-static void on_stepped(void *context, rt_err err) {
+static void on_read_done(void *context, rt_err err) {
     struct broker_offset_reader *self = context;
     if (self->chunks) rt_timer_after(&self->chunks->timeout, CHUNKS_HOLD_MS * RT_NS_PER_MS);
     if (self->polled.count) broker_offset_walk_mark(&self->walk);
@@ -209,13 +209,13 @@ static void on_stepped(void *context, rt_err err) {
 }
 
 static void on_walked(struct broker_offset_walk *walk, rt_err err) {
-    on_stepped(reader_of(walk), err);
+    on_read_done(reader_of(walk), err);
 }
 
-static bool step_start(struct broker_reader *base) {
+static bool read_start(struct broker_reader *base) {
     struct broker_offset_reader *self = offset_reader_of(base);
     if (self->chunks && !self->chunks->is_over) {
-        if (broker_chunk_search_step(self->chunks, on_stepped)) return true;
+        if (broker_chunk_search_step(self->chunks, on_read_done)) return true;
         chunks_forget(self);
     }
     uint64_t last =
@@ -242,7 +242,7 @@ static enum broker_reader_state range_check(struct broker_offset_reader *self) {
     return BROKER_READER_READABLE;
 }
 
-static enum broker_reader_state step_prepare(struct broker_reader *base) {
+static enum broker_reader_state read_prepare(struct broker_reader *base) {
     struct broker_offset_reader *self = offset_reader_of(base);
     if (self->outcome) return BROKER_READER_IDLE;
     if (!base->topic) return base->is_working ? BROKER_READER_BUSY : topic_load(self);
@@ -254,15 +254,15 @@ static enum broker_reader_state step_prepare(struct broker_reader *base) {
         chunks_forget(self);
         self->must_seek = base->is_blocked = false;
     }
-    broker_offset_walk_note_end(&self->walk);
+    broker_offset_walk_record_end(&self->walk);
     base->has_memory = self->chunks && self->chunks->charge.bytes;
     base->next = self->chunks && !base->has_memory ? 1 : next_ordinal(self);  // 1 is not at hand
     return range_check(self);
 }
 
 void broker_offset_reader_init(struct broker_offset_reader *reader) {
-    static const struct broker_reader_kind from_offset = {.prepare = step_prepare,
-                                                          .read = step_start,
+    static const struct broker_reader_kind from_offset = {.prepare = read_prepare,
+                                                          .read = read_start,
                                                           .fail_closed = on_closing,
                                                           .sees_deleted = true};
     if (!reader->chunked_bytes_max) reader->chunked_bytes_max = BROKER_POLL_CHUNKED_BYTES_MAX;

@@ -66,8 +66,8 @@ void broker_scan_filter_free(struct filter_expression *filter) {
 }
 
 // As for subscriptions, a message that cannot be judged passes.
-static bool passes(struct broker_scan *self, struct filter_expression *filter,
-                   const struct broker_entry_message *item, int64_t *work) {
+static bool filter_matches(struct broker_scan *self, struct filter_expression *filter,
+                           const struct broker_entry_message *item, int64_t *work) {
     const struct broker_polled_entry *entry = &self->polled.entries[self->used];
     struct broker_entry_facts facts;
     int64_t left = FILTER_ENTRY_WORK_MAX;
@@ -130,7 +130,7 @@ static void entry_open(struct broker_scan *self, const struct broker_polled_entr
 static bool entry_admit(struct broker_scan *self, size_t expanded) {
     const size_t shared = self->local.poll ? self->polled.bytes : 0;
     const size_t bytes = expanded > shared ? expanded : shared;
-    self->room.bytes = broker_copy_has_room(budget_of(self), bytes) ? 0 : bytes;
+    self->room.bytes = broker_copy_has_memory(budget_of(self), bytes) ? 0 : bytes;
     if (self->room.bytes) entry_forget(self);
     return !self->room.bytes;
 }
@@ -139,8 +139,8 @@ static void property_add(struct broker_scan *self, struct proto_pulsar_property 
     rt_buf_append(&self->properties, RT_BYTES(&property, sizeof(property)));
 }
 
-static void message_make(struct broker_scan *self, const struct broker_polled_entry *entry,
-                         const struct broker_entry_message *item) {
+static void message_build(struct broker_scan *self, const struct broker_polled_entry *entry,
+                          const struct broker_entry_message *item) {
     struct broker_message *message = &self->message;
     struct rt_bytes value = {0};
     struct proto_pulsar_property property;
@@ -200,10 +200,10 @@ const struct broker_message *broker_scan_peek(struct broker_scan *scan,
         if (!item) {
             scan->used++;
             scan->is_open = false;
-        } else if (item->is_removed || !passes(scan, filter, item, work)) {
+        } else if (item->is_removed || !filter_matches(scan, filter, item, work)) {
             scan->offset++;
         } else {
-            message_make(scan, entry, item);
+            message_build(scan, entry, item);
             return &scan->message;
         }
     }
@@ -220,14 +220,14 @@ bool broker_scan_lacks_memory(const struct broker_scan *scan) {
     return scan->room.bytes;
 }
 
-void broker_scan_pass(struct broker_scan *scan) {
+void broker_scan_advance(struct broker_scan *scan) {
     assert(scan->is_open);
     if (++scan->offset < scan->polled.entries[scan->used].behind.point.offset) return;
     scan->used++;
     scan->is_open = false;
 }
 
-void broker_scan_rest(struct broker_scan *scan) {
+void broker_scan_idle(struct broker_scan *scan) {
     const struct broker_entry_messages *messages = &scan->messages;
     assert(!scan->read.done);
     if (scan->used == scan->polled.count && scan->offset >= scan->polled.end) entries_drop(scan);
@@ -299,16 +299,17 @@ static void attempt_end(struct broker_scan *self, const struct broker_owner_resu
 static void on_polled(struct broker_poll_round *round) {
     struct broker_scan *self = rt_container_of(round, struct broker_scan, local.round);
     if (self->is_closed) return scan_free(self);
-    const struct broker_owner_result result = broker_owner_poll_take(&self->local, self->service);
+    const struct broker_owner_result result =
+        broker_owner_poll_collect(&self->local, self->service);
     self->is_polling = false;
     attempt_end(self, &result);
 }
 
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes bytes) {
+static void on_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                     struct rt_bytes bytes) {
     struct broker_scan *self = rt_container_of(call, struct broker_scan, call);
     struct broker_owner_result result = {.polled = {.begin = self->offset, .end = self->offset}};
-    const bool has_room = self->charge.bytes || broker_copy_has_room(budget_of(self), bytes.size);
+    const bool has_room = self->charge.bytes || broker_copy_has_memory(budget_of(self), bytes.size);
     struct rt_slice answer = rt_slice_static(bytes);
     if (!refusal && has_room)
         answer = rt_slice_copy(rt_loop_slabs(self->service->loop), budget_of(self), bytes);
@@ -329,7 +330,7 @@ static void on_timer(struct rt_timer *timer) {
     read_ahead_drop(self);
 }
 
-static void on_room(struct broker_copy_wait *room, bool has_room) {
+static void on_memory(struct broker_copy_wait *room, bool has_room) {
     struct broker_scan *self = rt_container_of(room, struct broker_scan, room);
     if (!has_room) read_ahead_drop(self);
     if (!has_room || !self->refused_bytes) return read_end(self, BROKER_OFFSETS_OK);
@@ -347,7 +348,7 @@ void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *r
     entries_drop(scan);
     entry_forget(scan);
     if (rt_budget_is_scarce(budget_of(scan))) scan->read_bytes = FIRST_READ_BYTES;
-    if (!broker_copy_has_room(budget_of(scan), FIRST_READ_BYTES))
+    if (!broker_copy_has_memory(budget_of(scan), FIRST_READ_BYTES))
         scan->read_bytes = SMALL_READ_BYTES;
     scan->failures = 0;
     scan->wait_end_ns = now_ns + read->wait_ms * RT_NS_PER_MS;
@@ -384,8 +385,8 @@ struct broker_scan *broker_scan_open(struct broker_service *service,
     self->account = rt_account_get(rt_loop_machine(service->loop), name->tenant);
     self->read_bytes = FIRST_READ_BYTES;
     self->local.round.done = on_polled;
-    self->room = (struct broker_copy_wait){.account = self->account, .done = on_room};
-    self->call = (struct broker_remote_call){.topic = self->name.full, .done = on_answer};
+    self->room = (struct broker_copy_wait){.account = self->account, .done = on_memory};
+    self->call = (struct broker_remote_call){.topic = self->name.full, .done = on_reply};
     rt_timer_init(&self->timer, service->loop, on_timer, "service.scan");
     broker_service_ref(service);
     return self;

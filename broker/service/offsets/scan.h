@@ -50,9 +50,9 @@ bool broker_scan_lacks_memory(const struct broker_scan *scan);
 // Whether the message that was returned last is only the last chunk of one that is too large to
 // join.
 bool broker_scan_is_partial(const struct broker_scan *scan);
-void broker_scan_pass(struct broker_scan *scan);  // the message that was returned last
+void broker_scan_advance(struct broker_scan *scan);  // the message that was returned last
 // Called when the caller does not go on at once. Releases memory, all of it if memory is scarce.
-void broker_scan_rest(struct broker_scan *scan);
+void broker_scan_idle(struct broker_scan *scan);
 
 struct broker_scan_read {
     uint64_t wait_ms;  // at the end of the topic

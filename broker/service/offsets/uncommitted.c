@@ -125,7 +125,7 @@ static void on_loop_stop(struct broker_common *common) {
 static const struct broker_part_kind kind = {.name = "uncommitted groups",
                                              .on_loop_stop = on_loop_stop};
 
-static struct table *table_need(struct broker_topics *topics) {
+static struct table *table_get_or_add(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &kind);
     if (common) return rt_container_of(common, struct table, common);
     struct table *self = RT_NEW(struct table);
@@ -144,7 +144,7 @@ static struct partition *partition_find(const struct broker_topic *topic) {
 }
 
 static struct partition *partition_add(const struct broker_topic *topic) {
-    struct table *self = table_need(topic->topics);
+    struct table *self = table_get_or_add(topic->topics);
     const struct rt_bytes name = topic->name.full;
     struct partition *partition = rt_alloc_zero(1, sizeof(*partition) + name.size);
     if (!self->partitions) rt_timer_after(&self->sweep, SWEEP_S * RT_NS_PER_S);
@@ -155,8 +155,8 @@ static struct partition *partition_add(const struct broker_topic *topic) {
 
 // Only a group with members or evidence is added. Returns NULL otherwise, and if the topic has too
 // many.
-static struct group *group_need(const struct broker_topic *topic,
-                                const struct broker_probe *probe) {
+static struct group *group_get_or_add(const struct broker_topic *topic,
+                                      const struct broker_probe *probe) {
     const struct rt_bytes name = probe->subscription;
     struct partition *partition = partition_find(topic);
     struct group *group = NULL;
@@ -242,7 +242,7 @@ static void lag_update(struct group *group, const struct broker_topic *topic,
                            : 0;
 }
 
-static void member_follow(struct group *group, const struct fetches *fetches) {
+static void member_progress_update(struct group *group, const struct fetches *fetches) {
     if (group->shown.is_idle) group->has_first_offset = false;
     group->idle_since_ns = 0;
     group->shown.is_idle = false;
@@ -286,7 +286,7 @@ static enum broker_probe_result group_probe(struct group *group, struct broker_t
     if (!broker_offsets_bounds(topic, &bounds) || bounds.start < 0) return BROKER_PROBE_FOLLOWED;
     group->expires_ns = now_ns + probe->valid_s * RT_NS_PER_S;
     if (!probe->is_idle) {
-        member_follow(group, &fetches);
+        member_progress_update(group, &fetches);
     } else if (!shown->is_idle && has_hung(group, &fetches, now_ns)) {
         shown->is_idle = true;
         shown->offset = group->first_offset;
@@ -322,7 +322,7 @@ static void serving_end(struct serving *self, rt_err err, enum broker_probe_resu
     rt_free(self);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct serving *self = rt_container_of(wait, struct serving, wait);
     const struct broker_probe *probe = &self->probe;
     struct broker_topic *topic = wait->topic;
@@ -331,7 +331,7 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     bool lacks_mirror = broker_mirror_traits_of(probe->subscription) &&
                         broker_subscription_is_valid(probe->subscription) &&
                         !has_subscription(topic, probe->subscription);
-    struct group *group = lacks_mirror ? group_need(topic, probe) : NULL;
+    struct group *group = lacks_mirror ? group_get_or_add(topic, probe) : NULL;
     if (!group) return serving_end(self, RT_OK, BROKER_PROBE_FORGOTTEN);
     const enum broker_probe_result result = group_probe(group, topic, probe);
     self->probe.evidence =
@@ -340,7 +340,7 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     serving_end(self, RT_OK, result);
 }
 
-static void probe_run(struct broker_remote_request *request) {
+static void probe_serve(struct broker_remote_request *request) {
     struct rt_reader reader = rt_reader_over(request->bytes);
     struct serving *self = RT_NEW(struct serving);
     self->request = request;
@@ -355,11 +355,11 @@ static void probe_run(struct broker_remote_request *request) {
     if (rt_reader_failed(&reader) || !request->topic->is_persistent ||
         broker_topic_is_internal(request->topic))
         return serving_end(self, RT_OK, BROKER_PROBE_FORGOTTEN);
-    self->wait.done = on_topic;
+    self->wait.done = on_topic_loaded;
     broker_topic_get(request->service->topics, request->topic, &self->wait, false);
 }
 
 void broker_probes_serve(struct broker_service *service) {
     broker_remote_handler_add(service,
-                              &(struct broker_remote_handler){.name = HANDLER, .run = probe_run});
+                              &(struct broker_remote_handler){.name = HANDLER, .run = probe_serve});
 }

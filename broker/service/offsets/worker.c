@@ -60,12 +60,12 @@ static bool item_has_advanced(const struct broker_worker_item *item) {
 }
 
 // The last few entries of an item are not worth a request to a store.
-static size_t most_bytes_of(const struct broker_worker_item *item) {
+static size_t nearly_full_bytes(const struct broker_worker_item *item) {
     return item->bytes_max - item->bytes_max / 8;
 }
 
 // Entries that were read before a failure are returned. The next round meets the failure again.
-static void results_take(struct broker_worker_item *item) {
+static void results_collect(struct broker_worker_item *item) {
     struct broker_poll_worker *worker = item->worker;
     struct broker_offset_reader *reader = &item->reader;
     struct broker_poll_item *shown = &item->shown;
@@ -84,18 +84,18 @@ static void results_take(struct broker_worker_item *item) {
     if (!rt_list_is_linked(&shown->news_link)) rt_list_push_back(&worker->news, &shown->news_link);
 }
 
-static void item_look(struct broker_worker_item *item) {
+static void item_check(struct broker_worker_item *item) {
     struct broker_poll_worker *worker = item->worker;
     const struct broker_polled *polled = &item->shown.polled;
     enum broker_reader_state state = broker_reader_advance(&item->reader.base, 0, false);
-    results_take(item);
+    results_collect(item);
     if (state == BROKER_READER_BUSY)
         return item_queue(item, item->is_overdue ? NULL : &worker->awaited);
     item->is_overdue = false;
     if (state == BROKER_READER_IDLE) return;
     if (item->visit != worker->visits) item->goal = broker_offset_reader_limit(&item->reader);
     item->visit = worker->visits;
-    size_t enough = item->is_fetched ? most_bytes_of(item) : item->bytes_max;
+    size_t enough = item->is_fetched ? nearly_full_bytes(item) : item->bytes_max;
     if (polled->count && (item->reader.base.is_full || polled->bytes >= enough)) {
         worker->is_urgent = true;
     } else if (polled->end >= item->goal) {
@@ -115,7 +115,7 @@ static void item_read(struct broker_worker_item *item) {
     if (room > item->bytes_max - polled->bytes) room = item->bytes_max - polled->bytes;
     assert(room);
     if (broker_reader_advance(&item->reader.base, room, !polled->count) != BROKER_READER_BUSY)
-        return results_take(item);
+        return results_collect(item);
     item_queue(item, &worker->awaited);
     item->reserved_bytes = room > RESERVED_BYTES_MIN ? room : RESERVED_BYTES_MIN;
     worker->reserved_bytes += item->reserved_bytes;
@@ -124,14 +124,14 @@ static void item_read(struct broker_worker_item *item) {
 // Returns whether the next item may be read. An item goes to the end of the queue once it has
 // entries, so it does not start on the visit's last bytes if most of what was fetched for it would
 // have to be fetched again.
-static bool next_has_room(const struct broker_poll_worker *worker) {
+static bool next_item_fits(const struct broker_poll_worker *worker) {
     size_t used = worker->read_bytes + worker->reserved_bytes;
     size_t full = worker->room_bytes - worker->room_bytes / LAST_ROOM_DIVISOR;
     if (used >= full || rt_list_is_empty(&worker->readable)) return false;
     const struct broker_worker_item *item =
         rt_container_of(worker->readable.next, struct broker_worker_item, link);
     return !used || !item->is_fetched || item->shown.polled.count ||
-           worker->room_bytes - used >= most_bytes_of(item);
+           worker->room_bytes - used >= nearly_full_bytes(item);
 }
 
 // Announces reads ahead. A visit has capacity for few of many topics, and each would otherwise wait
@@ -182,13 +182,13 @@ static void removed_free(struct broker_poll_worker *worker) {
     }
 }
 
-static void pump_run(struct rt_flush *flush) {
+static void visit_continue(struct rt_flush *flush) {
     struct broker_poll_worker *worker = rt_container_of(flush, struct broker_poll_worker, pump);
     struct broker_worker_item *item;
     removed_free(worker);
     if (!worker->has_visit || (worker->closes && worker->item_count)) return;
-    while ((item = item_pop(&worker->changed))) item_look(item);
-    while (next_has_room(worker)) item_read(item_pop(&worker->readable));
+    while ((item = item_pop(&worker->changed))) item_check(item);
+    while (next_item_fits(worker)) item_read(item_pop(&worker->readable));
     reads_announce(worker);
     if (rt_list_is_empty(&worker->awaited)) return visit_return(worker);
     if (!rt_timer_is_armed(&worker->timeout))
@@ -223,7 +223,7 @@ static void worker_init(struct broker_poll_worker *worker) {
     rt_list_init(&worker->awaited);
     rt_list_init(&worker->postponed);
     rt_list_init(&worker->removed);
-    rt_flush_init(&worker->pump, pump_run, "service.poll");
+    rt_flush_init(&worker->pump, visit_continue, "service.poll");
     rt_timer_init(&worker->timeout, worker->service->loop, on_timeout, "service.poll_patience");
 }
 
@@ -238,7 +238,7 @@ static void on_visit(struct rt_task *task) {
     worker->read_bytes = 0;
     while ((node = rt_list_pop_front(&worker->changes)))
         change_apply(rt_container_of(node, struct broker_worker_item, change_link));
-    pump_run(&worker->pump);
+    visit_continue(&worker->pump);
 }
 
 void broker_worker_visit(struct broker_poll_worker *worker) {

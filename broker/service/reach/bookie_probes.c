@@ -16,14 +16,14 @@ struct reach_bookie {
     uint8_t id[];
 };
 
-static void on_answer(struct bookies_op *op, enum bookies_result result,
-                      const struct bookies_answer *answer) {
+static void on_reply(struct bookies_op *op, enum bookies_result result,
+                     const struct bookies_answer *answer) {
     (void)answer;
     reach_probe_end(&rt_container_of(op, struct reach_bookie, op)->probe,
                     bookies_result_is_answer(result));
 }
 
-static struct reach_bookie *bookie_get(struct reach_bookies *self, struct rt_bytes id) {
+static struct reach_bookie *bookie_get_or_add(struct reach_bookies *self, struct rt_bytes id) {
     struct reach_bookie *bookie = NULL;
     HASH_FIND(hh, self->items, id.data, id.size, bookie);
     if (bookie) return bookie;
@@ -45,17 +45,17 @@ void reach_bookies_tick(struct reach_bookies *self) {
     for (size_t i = 0; i < bookie_registry_count(self->registry); i++) {
         const struct bookie_registration *registration = bookie_registry_at(self->registry, i);
         if (registration->read_only) continue;
-        bookie = bookie_get(self, registration->id);
+        bookie = bookie_get_or_add(self, registration->id);
         bookie->is_writable = true;
         if (reach_probe_tick(&bookie->probe))
-            bookies_send(self->connections, &bookie->op, registration->id, &request, on_answer);
+            bookies_send(self->connections, &bookie->op, registration->id, &request, on_reply);
     }
     HASH_ITER (hh, self->items, bookie, next) {
         if (!bookie->is_writable && !bookie->probe.is_in_flight) bookie_free(self, bookie);
     }
 }
 
-unsigned reach_bookies_silent(const struct reach_bookies *self) {
+unsigned reach_bookies_count_silent(const struct reach_bookies *self) {
     unsigned silent = 0;
     for (const struct reach_bookie *bookie = self->items; bookie; bookie = bookie->hh.next)
         silent += bookie->is_writable && reach_probe_is_silent(&bookie->probe);
@@ -63,7 +63,7 @@ unsigned reach_bookies_silent(const struct reach_bookies *self) {
 }
 
 bool reach_bookies_are_lacking(const struct reach_bookies *self, unsigned needed) {
-    unsigned writable = 0, silent = reach_bookies_silent(self);
+    unsigned writable = 0, silent = reach_bookies_count_silent(self);
     for (const struct reach_bookie *bookie = self->items; bookie; bookie = bookie->hh.next)
         writable += bookie->is_writable;
     return silent && writable - silent < needed;

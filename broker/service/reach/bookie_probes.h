@@ -17,7 +17,8 @@ struct reach_bookies {
 
 void reach_bookies_open(struct reach_bookies *self, struct ledger_access *access);
 void reach_bookies_tick(struct reach_bookies *self);
-unsigned reach_bookies_silent(const struct reach_bookies *self);  // the count of writable ones
+unsigned reach_bookies_count_silent(
+    const struct reach_bookies *self);  // the count of writable ones
 // Whether fewer than `needed` bookies answer, although more are registered.
 bool reach_bookies_are_lacking(const struct reach_bookies *self, unsigned needed);
 void reach_bookies_close(struct reach_bookies *self, struct rt_task *closed);

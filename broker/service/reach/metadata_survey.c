@@ -82,7 +82,7 @@ static json_t *server_json(const struct server *server) {
     return out;
 }
 
-static void run_end(struct metadata_survey_run *run) {
+static void query_end(struct metadata_survey_run *run) {
     struct broker_metadata_survey *survey = run->survey;
     struct rt_buf damage = {0};
     json_t *list = json_array();
@@ -106,7 +106,7 @@ static void run_end(struct metadata_survey_run *run) {
 
 // CONNECTIONS
 
-static void question_ask(struct server *server, struct question *question, const char *word);
+static void command_send(struct server *server, struct question *question, const char *word);
 
 // Returns whether the server may know `hlth`, for which ZooKeeper would log a warning. A server
 // without a majority does not tell its version.
@@ -137,11 +137,11 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     question->is_open = false;
     rt_buf_append(&question->answer, RT_BYTES("", 1));
     if (question == &server->srvr && !server->run->is_late && may_know_hlth(question))
-        return question_ask(server, &server->hlth, "hlth");
-    if (--server->run->left == 0) run_end(server->run);
+        return command_send(server, &server->hlth, "hlth");
+    if (--server->run->left == 0) query_end(server->run);
 }
 
-static void question_ask(struct server *server, struct question *question, const char *word) {
+static void command_send(struct server *server, struct question *question, const char *word) {
     static const struct rt_conn_events events = {
         .name = "srvr", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
     const struct broker_topics *topics = server->run->service->topics;
@@ -160,7 +160,7 @@ static void question_ask(struct server *server, struct question *question, const
 static void on_timeout(struct rt_timer *timer) {
     struct metadata_survey_run *run = rt_container_of(timer, struct metadata_survey_run, timeout);
     run->is_late = true;
-    if (run->left == 0) return run_end(run);
+    if (run->left == 0) return query_end(run);
     for (unsigned i = 0; i < run->count; i++) {
         struct server *server = &run->servers[i];
         if (server->srvr.is_open) rt_conn_close(&server->srvr.conn, RT_ETIMEDOUT);
@@ -185,7 +185,7 @@ void broker_metadata_survey_start(struct broker_metadata_survey *survey,
             struct server *server = &run->servers[run->count++];
             server->run = run;
             server->address = rt_arena_text(&run->arena, RT_BYTES(at, size));
-            question_ask(server, &server->srvr, "srvr");
+            command_send(server, &server->srvr, "srvr");
         }
         at += size + (at[size] == ',');
     }

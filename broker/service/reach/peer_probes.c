@@ -36,8 +36,8 @@ bool reach_peer_is_reporting(const struct reach_peer *peer) {
 }
 
 // A refusal, for example of expired credentials, shows that the link works.
-static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_reply(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
     struct reach_peer *peer = rt_container_of(call, struct reach_peer, call);
     reach_probe_end(&peer->probe, peer->was_reached ? !call->is_unanswered : !refusal);
     peer->was_reached |= !refusal;
@@ -57,7 +57,7 @@ static void peer_probe(struct broker_service *service, struct reach_peer *peer) 
     if (!reach_probe_tick(&peer->probe)) return;
     if (!name || !is_due(peer)) return reach_probe_end(&peer->probe, false);
     peer->call = (struct broker_remote_call){
-        .handler = REACH_HANDLER, .broker = rt_bytes_of(name), .done = on_answer};
+        .handler = REACH_HANDLER, .broker = rt_bytes_of(name), .done = on_reply};
     broker_remote_call_start(service, &peer->call);
 }
 

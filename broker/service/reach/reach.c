@@ -92,7 +92,7 @@ struct survey {
     bool has_problem;       // in a current report
 };
 
-static struct survey peers_survey(const struct broker_reach *self) {
+static struct survey peers_summarize(const struct broker_reach *self) {
     struct survey survey = {0};
     for (const struct reach_peer *peer = self->peers.items; peer; peer = peer->hh.next) {
         if (!peer->record) continue;
@@ -112,10 +112,11 @@ static bool watches_fences(const struct broker_reach *self) {
     return !self->state && self->reports.probe.ticks >= REACH_SILENT_TICKS - 1;
 }
 
-static void on_topics_surveyed(struct reach_topics *topics, const struct reach_topic_facts *facts) {
+static void on_topics_inspected(struct reach_topics *topics,
+                                const struct reach_topic_facts *facts) {
     struct broker_reach *self = rt_container_of(topics, struct broker_reach, topics);
     if (!self->state)
-        self->has_stalled = facts->has_stalled && reach_bookies_silent(&self->bookies);
+        self->has_stalled = facts->has_stalled && reach_bookies_count_silent(&self->bookies);
     if (watches_fences(self)) reach_fences_probe(&self->fences, self->bookies.connections, facts);
 }
 
@@ -123,7 +124,7 @@ static void topics_tick(struct broker_reach *self, unsigned silent_bookies) {
     if (!silent_bookies) self->has_stalled = false;
     if (!watches_fences(self)) reach_fences_forget(&self->fences);
     if (!self->state && (silent_bookies || watches_fences(self)))
-        reach_topics_survey(&self->topics);
+        reach_topics_inspect(&self->topics);
 }
 
 // THE VERDICT
@@ -180,8 +181,8 @@ static void state_change(struct broker_reach *self, enum reach_verdict state) {
     self->options.changed(self->options.context, state != REACH_SERVES);
 }
 
-static void verdict_follow(struct broker_reach *self, enum reach_verdict verdict,
-                           const struct survey *survey) {
+static void verdict_apply(struct broker_reach *self, enum reach_verdict verdict,
+                          const struct survey *survey) {
     if (self->state_ticks < CALM_TICKS) self->state_ticks++;
     // Restarts the count when the metadata service is back. Ticks without it must not count towards
     // the shorter wait that applies with it: as an outage ends, the links do not all return at
@@ -199,22 +200,22 @@ static void verdict_follow(struct broker_reach *self, enum reach_verdict verdict
 // Reports are written only while some broker has a problem, and once after that.
 static void on_tick(struct rt_timer *timer) {
     struct broker_reach *self = rt_container_of(timer, struct broker_reach, tick);
-    const struct survey survey = peers_survey(self);
+    const struct survey survey = peers_summarize(self);
     json_t *unreachable = reach_peers_unreachable(&self->peers);
     rt_timer_after(timer, self->tick_ms * RT_NS_PER_MS);
     rt_gauge_set(&self->unreachable, (int64_t)json_array_size(unreachable));
     self->lacks_bookies =
         survey.has_peers &&
         reach_bookies_are_lacking(&self->bookies, bookies_needed(self->service->config));
-    unsigned silent_bookies = survey.has_peers ? reach_bookies_silent(&self->bookies) : 0;
+    unsigned silent_bookies = survey.has_peers ? reach_bookies_count_silent(&self->bookies) : 0;
     topics_tick(self, silent_bookies);
     struct reach_report own = {self->options.id, unreachable,
                                self->lacks_bookies || self->has_stalled,
                                self->state != REACH_SERVES, silent_bookies};
-    verdict_follow(self,
-                   has_metadata(self) ? verdict_by_reports(self, &own)
-                                      : verdict_without_metadata(self, &survey),
-                   &survey);
+    verdict_apply(self,
+                  has_metadata(self) ? verdict_by_reports(self, &own)
+                                     : verdict_without_metadata(self, &survey),
+                  &survey);
     own.is_aside = self->state != REACH_SERVES;
     bool has_problem = reach_report_has_problem(&own);
     if (has_problem || self->has_written_problem || survey.has_problem)
@@ -288,7 +289,7 @@ void broker_reach_start(struct broker_service *first, const struct broker_reach_
     // show that the topic needs this bookie.
     self->topics.stalled_ns =
         (BOOKIES_CALL_TIMEOUT_MS + REACH_SILENT_TICKS * self->tick_ms) * RT_NS_PER_MS;
-    self->topics.done = on_topics_surveyed;
+    self->topics.done = on_topics_inspected;
     self->reports = (struct reach_reports){
         .peers = &self->peers, .id = options->id, .web_url = options->web_url};
     reach_reports_open(&self->reports, access);

@@ -39,7 +39,7 @@ void reach_reports_write(struct reach_reports *self, const struct reach_report *
 // READING: the list, then one record after the other, all with the same watch.
 
 // A record that is seen for the first time may be that of a dead broker, so it is no sign of life.
-static void record_take(struct reach_peer *peer, const struct meta_record_op *read) {
+static void record_apply(struct reach_peer *peer, const struct meta_record_op *read) {
     bool is_known = peer->record && peer->made_zxid == read->made_zxid;
     peer->is_listed = true;
     if (is_known && peer->version == read->version) return;
@@ -91,7 +91,7 @@ static void next_read(struct reach_reports *self) {
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct reach_reports *self = rt_container_of(op, struct reach_reports, read);
     if (!step_end(self, err)) return;
-    if (!err) record_take(reach_peer_get(self->peers, self->list.names[self->next]), op);
+    if (!err) record_apply(reach_peer_get(self->peers, self->list.names[self->next]), op);
     self->is_current &= !err;
     self->next++;
     next_read(self);

@@ -39,7 +39,7 @@ static void replicas_add(struct topic_survey *survey, const struct managed_ledge
             id, rt_arena_copy(&survey->arena, bookies[i]), managed_ledger_is_fenced(log)};
 }
 
-static void topics_look(struct topic_survey *survey, const struct broker_service *service) {
+static void topics_inspect(struct topic_survey *survey, const struct broker_service *service) {
     if (broker_service_is_stopping(service)) return;
     for (const struct broker_topic *topic = service->topics->items; topic; topic = topic->hh.next) {
         if (topic->state != BROKER_TOPIC_READY || !topic->log) continue;
@@ -51,13 +51,13 @@ static void topics_look(struct topic_survey *survey, const struct broker_service
 static void loop_visit(struct rt_task *task) {
     struct topic_survey *survey = rt_container_of(task, struct topic_survey, task);
     const struct broker_service *first = survey->first;
-    topics_look(survey, first->all[survey->index++]);
+    topics_inspect(survey, first->all[survey->index++]);
     bool is_over = survey->index == first->count;
     rt_task_init(task, is_over ? on_returned : loop_visit, "broker.topic_survey");
     rt_post(first->all[is_over ? 0 : survey->index]->loop, task);
 }
 
-void reach_topics_survey(struct reach_topics *self) {
+void reach_topics_inspect(struct reach_topics *self) {
     if (self->survey) return;
     struct topic_survey *survey = self->survey = RT_NEW(struct topic_survey);
     survey->owner = self;

@@ -31,7 +31,7 @@ struct reach_topics {
     struct topic_survey *survey;  // private; NULL: none is under way
 };
 
-void reach_topics_survey(struct reach_topics *self);  // does nothing while one is under way
+void reach_topics_inspect(struct reach_topics *self);  // does nothing while one is under way
 void reach_topics_abandon(struct reach_topics *self);
 
 #endif

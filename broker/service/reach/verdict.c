@@ -21,12 +21,12 @@ bool reach_report_has_problem(const struct reach_report *report) {
     return report->lacks_bookies || report->is_aside || json_array_size(report->unreachable);
 }
 
-static bool misses(const struct reach_report *from, const struct reach_report *to) {
+static bool cannot_reach(const struct reach_report *from, const struct reach_report *to) {
     return from != to && rt_json_has_text(from->unreachable, to->id);
 }
 
-static bool is_cut(const struct reach_report *a, const struct reach_report *b) {
-    return misses(a, b) || misses(b, a);
+static bool is_link_broken(const struct reach_report *a, const struct reach_report *b) {
+    return cannot_reach(a, b) || cannot_reach(b, a);
 }
 
 // Returns a negative number if `a` has the better claim to serve. A broker that serves comes before
@@ -49,8 +49,8 @@ static struct candidate *candidates_rank(const struct reach_report *reports, siz
     for (size_t i = 0; i < count; i++) {
         ranked[i].report = &reports[i];
         for (size_t k = 0; k < count; k++) {
-            ranked[i].cut_links += is_cut(&reports[i], &reports[k]);
-            ranked[i].accusers += misses(&reports[k], &reports[i]);
+            ranked[i].cut_links += is_link_broken(&reports[i], &reports[k]);
+            ranked[i].accusers += cannot_reach(&reports[k], &reports[i]);
         }
     }
     qsort(ranked, count, sizeof(*ranked), candidate_compare);
@@ -70,7 +70,7 @@ static enum reach_verdict candidate_judge(const struct candidate *ranked, size_t
     if (report->lacks_bookies && has_more_bookies(ranked[0].report, report))
         return REACH_NO_BOOKIES;
     for (size_t i = 0; i < rank; i++) {
-        if (ranked[i].serves && is_cut(ranked[i].report, report)) return REACH_NO_BROKERS;
+        if (ranked[i].serves && is_link_broken(ranked[i].report, report)) return REACH_NO_BROKERS;
     }
     return REACH_SERVES;
 }

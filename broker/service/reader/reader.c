@@ -12,13 +12,13 @@ enum { ALLOWANCE_POLL_MS = 20 };
 
 // THE TOPIC
 
-static bool topic_closes(const struct broker_reader *self) {
+static bool is_topic_closing(const struct broker_reader *self) {
     return self->topic && self->topic->state != BROKER_TOPIC_READY;
 }
 
 static void on_timer(struct rt_timer *timer) {
     struct broker_reader *self = rt_container_of(timer, struct broker_reader, timer);
-    if (topic_closes(self) && !self->is_working) {
+    if (is_topic_closing(self) && !self->is_working) {
         self->kind->fail_closed(self);
         broker_reader_fini(self);
     }
@@ -27,7 +27,7 @@ static void on_timer(struct rt_timer *timer) {
 
 // A closing topic waits for its readers, but a watcher must not be removed in its callback.
 static void change_report(struct broker_reader *self) {
-    if (topic_closes(self))
+    if (is_topic_closing(self))
         rt_timer_after(&self->timer, 0);
     else
         self->changed(self);
@@ -73,7 +73,7 @@ struct broker_reader *broker_reader_next(const struct broker_topic *topic,
 
 // THE FEATURES OF THE TOPIC
 
-void broker_reader_stand_in(const struct broker_reader *reader, struct broker_subscription *view) {
+void broker_reader_view_init(const struct broker_reader *reader, struct broker_subscription *view) {
     static const struct broker_rate_limit no_limit;
     *view = (struct broker_subscription){.topic = reader->topic,
                                          .name = (char *)"",
@@ -83,7 +83,8 @@ void broker_reader_stand_in(const struct broker_reader *reader, struct broker_su
     rt_list_init(&view->consumers);
 }
 
-static bool is_asked(const struct broker_reader *self, const struct broker_part_kind *kind) {
+static bool applies_to_reader(const struct broker_reader *self,
+                              const struct broker_part_kind *kind) {
     if (kind == &broker_part_transactions) return !self->reads_uncommitted;
     if (kind == &broker_part_offsets) return !self->kind->sees_deleted;
     return kind != &broker_part_groups || !self->is_replay;
@@ -91,9 +92,9 @@ static bool is_asked(const struct broker_reader *self, const struct broker_part_
 
 bool broker_reader_features_wait(const struct broker_reader *reader) {
     struct broker_subscription view;
-    broker_reader_stand_in(reader, &view);
+    broker_reader_view_init(reader, &view);
     for (const struct broker_part *part = reader->topic->parts; part; part = part->next) {
-        if (part->kind->is_dispatch_paused && is_asked(reader, part->kind) &&
+        if (part->kind->is_dispatch_paused && applies_to_reader(reader, part->kind) &&
             part->kind->is_dispatch_paused(part, &view))
             return true;
     }
@@ -111,16 +112,17 @@ static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
     return false;
 }
 
-enum broker_dispatch_decision broker_reader_sees(struct broker_reader *reader,
-                                                 struct broker_subscription *view,
-                                                 const struct managed_entry *entry,
-                                                 const struct broker_entry_facts *facts,
-                                                 bool is_compacted) {
+enum broker_dispatch_decision broker_reader_filter_entry(struct broker_reader *reader,
+                                                         struct broker_subscription *view,
+                                                         const struct managed_entry *entry,
+                                                         const struct broker_entry_facts *facts,
+                                                         bool is_compacted) {
     enum broker_dispatch_decision decision =
         facts->is_marker ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
     for (uint64_t rows = reader->seeing_parts; rows && !decision; rows &= rows - 1) {
         const struct broker_part_kind *kind = reader->topic->topics->parts[__builtin_ctzll(rows)];
-        if ((is_compacted && !kind->filters_compacted) || !is_asked(reader, kind)) continue;
+        if ((is_compacted && !kind->filters_compacted) || !applies_to_reader(reader, kind))
+            continue;
         decision = kind->filter_entry(view, entry, facts);
         if (decision && kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
             decision = BROKER_DISPATCH_SEND;
@@ -131,10 +133,10 @@ enum broker_dispatch_decision broker_reader_sees(struct broker_reader *reader,
 
 // RATES AND MEMORY
 
-bool broker_reader_take(struct broker_reader *reader, struct broker_subscription *view,
-                        const struct broker_stored *entry, size_t size) {
+bool broker_reader_admit_entry(struct broker_reader *reader, struct broker_subscription *view,
+                               const struct broker_stored *entry, size_t size) {
     reader->is_full = size > reader->room && !reader->takes_oversized;
-    if (reader->is_full || (!reader->is_replay && broker_subscription_throttled(view)))
+    if (reader->is_full || (!reader->is_replay && broker_subscription_throttle_ns(view)))
         return false;
     reader->room -= size < reader->room ? size : reader->room;
     reader->takes_oversized = false;
@@ -144,7 +146,7 @@ bool broker_reader_take(struct broker_reader *reader, struct broker_subscription
     return true;
 }
 
-static void on_memory(struct rt_account_wait *wait) {
+static void on_memory_available(struct rt_account_wait *wait) {
     struct broker_reader *self = rt_container_of(wait, struct broker_reader, memory_wait);
     self->has_memory_turn = true;
     change_report(self);
@@ -153,8 +155,8 @@ static void on_memory(struct rt_account_wait *wait) {
 // Returns for how long a rate or the allowance keeps the reader from reading.
 static uint64_t pause_ns(struct broker_reader *self) {
     struct broker_subscription view;
-    broker_reader_stand_in(self, &view);
-    uint64_t wait_ns = self->is_replay ? 0 : broker_subscription_throttled(&view);
+    broker_reader_view_init(self, &view);
+    uint64_t wait_ns = self->is_replay ? 0 : broker_subscription_throttle_ns(&view);
     if (wait_ns) self->throttled_until_ns = rt_loop_now(self->topic->loop) + wait_ns;
     if (wait_ns) return wait_ns;
     bool is_used_up = self->allowance && self->allowance->used_bytes >= self->allowance->max_bytes;
@@ -165,7 +167,7 @@ static uint64_t pause_ns(struct broker_reader *self) {
 
 enum broker_reader_state broker_reader_advance(struct broker_reader *reader, size_t room,
                                                bool takes_oversized) {
-    if (topic_closes(reader)) reader->kind->fail_closed(reader);
+    if (is_topic_closing(reader)) reader->kind->fail_closed(reader);
     enum broker_reader_state state = reader->kind->prepare(reader);
     if (state != BROKER_READER_READABLE) return state;
     if (reader->is_blocked) return BROKER_READER_IDLE;
@@ -174,7 +176,7 @@ enum broker_reader_state broker_reader_advance(struct broker_reader *reader, siz
     if (wait_ns || !room) return wait_ns ? BROKER_READER_IDLE : BROKER_READER_READABLE;
     if (!reader->has_memory &&
         broker_topic_awaits_memory(reader->topic, reader->next, reader->has_memory_turn,
-                                   &reader->memory_wait, on_memory))
+                                   &reader->memory_wait, on_memory_available))
         return BROKER_READER_IDLE;
     reader->has_memory_turn = false;
     reader->room = room;
@@ -185,6 +187,6 @@ enum broker_reader_state broker_reader_advance(struct broker_reader *reader, siz
 
 void broker_reader_work_end(struct broker_reader *reader) {
     reader->is_working = false;
-    if (topic_closes(reader)) reader->kind->fail_closed(reader);
+    if (is_topic_closing(reader)) reader->kind->fail_closed(reader);
     change_report(reader);
 }

@@ -75,18 +75,18 @@ void broker_reader_attach(struct broker_reader *reader, struct broker_topic *top
 void broker_reader_work_end(struct broker_reader *reader);
 
 // Fills in the stand-in subscription that the features see, and that the next functions take.
-void broker_reader_stand_in(const struct broker_reader *reader, struct broker_subscription *view);
+void broker_reader_view_init(const struct broker_reader *reader, struct broker_subscription *view);
 // Whether a feature is still loading what it needs to judge the entries from `next` on.
 bool broker_reader_features_wait(const struct broker_reader *reader);
 // `is_compacted`: the entry is from the compacted ledger. BROKER_DISPATCH_WAIT blocks the reader.
-enum broker_dispatch_decision broker_reader_sees(struct broker_reader *reader,
-                                                 struct broker_subscription *view,
-                                                 const struct managed_entry *entry,
-                                                 const struct broker_entry_facts *facts,
-                                                 bool is_compacted);
+enum broker_dispatch_decision broker_reader_filter_entry(struct broker_reader *reader,
+                                                         struct broker_subscription *view,
+                                                         const struct managed_entry *entry,
+                                                         const struct broker_entry_facts *facts,
+                                                         bool is_compacted);
 // Subtracts `size` from the bytes that the read may still take, and charges the entry to the rates.
 // Returns false if either refuses.
-bool broker_reader_take(struct broker_reader *reader, struct broker_subscription *view,
-                        const struct broker_stored *entry, size_t size);
+bool broker_reader_admit_entry(struct broker_reader *reader, struct broker_subscription *view,
+                               const struct broker_stored *entry, size_t size);
 
 #endif

@@ -7,7 +7,7 @@
 #include "broker/topic/topic.h"
 #include "client/topic_request.h"
 
-static void on_back(struct rt_task *task) {
+static void on_returned(struct rt_task *task) {
     struct assignment *assignment = rt_container_of(task, struct assignment, task);
     assignment->done(assignment, assignment->err);
 }
@@ -17,7 +17,7 @@ static void on_back(struct rt_task *task) {
 static void assignment_finish(struct assignment *assignment, rt_err err) {
     rt_list_remove(&assignment->link);
     assignment->err = err;
-    rt_task_init(&assignment->task, on_back, "broker.assigned");
+    rt_task_init(&assignment->task, on_returned, "broker.assigned");
     rt_post(assignment->service->loop, &assignment->task);
 }
 

@@ -18,7 +18,7 @@ struct broker_list_round {  // exists while it has queries or reads
     bool is_reading, is_answering, has_expired;
 };
 
-static struct rt_bytes space_of(const struct broker_list_round *round) {
+static struct rt_bytes namespace_of(const struct broker_list_round *round) {
     return rt_bytes_skip(rt_buf_bytes(&round->key), 1);
 }
 
@@ -39,7 +39,7 @@ static void round_advance(struct broker_list_round *round) {
     broker_service_unref(service);
 }
 
-static void queries_answer(struct broker_list_round *round, rt_err err, const char *why) {
+static void queries_reply(struct broker_list_round *round, rt_err err, const char *why) {
     round->is_answering = true;
     while (!rt_list_is_empty(&round->current)) {
         struct broker_list_query *query =
@@ -61,7 +61,7 @@ static void round_succeed(struct broker_list_round *round, const struct rt_bytes
     snapshot_set_persistent(round->snapshot, nodes, count);
     if (round->key.data[0] & BROKER_LIST_NON_PERSISTENT)
         snapshot_add_non_persistent(round->snapshot, round->service->topics);
-    queries_answer(round, RT_OK, NULL);
+    queries_reply(round, RT_OK, NULL);
 }
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
@@ -70,8 +70,8 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     broker_deadline_stop(&round->deadline);
     if (!err || err == RT_ENOTFOUND)
         return round_succeed(round, op->names, err ? 0 : op->name_count);
-    if (round->has_expired) return queries_answer(round, RT_EUNREACHABLE, broker_no_metadata);
-    queries_answer(round, err, "Failed to list the topics of the namespace");
+    if (round->has_expired) return queries_reply(round, RT_EUNREACHABLE, broker_no_metadata);
+    queries_reply(round, err, "Failed to list the topics of the namespace");
 }
 
 static void on_deadline(struct broker_deadline *deadline, rt_err err) {
@@ -85,9 +85,9 @@ static void round_begin(struct rt_timer *timer) {
     struct broker_list_round *round = rt_container_of(timer, struct broker_list_round, begin);
     assert(!round->snapshot);
     rt_list_splice(&round->current, &round->waiting);
-    round->snapshot = snapshot_of_namespace(space_of(round));
+    round->snapshot = snapshot_of_namespace(namespace_of(round));
     round->has_expired = false;
-    if (!(round->key.data[0] & BROKER_LIST_PERSISTENT) || !space_of(round).size)
+    if (!(round->key.data[0] & BROKER_LIST_PERSISTENT) || !namespace_of(round).size)
         return round_succeed(round, NULL, 0);
     round->is_reading = true;
     broker_deadline_start(&round->deadline, round->service, 0, on_deadline);
@@ -95,8 +95,8 @@ static void round_begin(struct rt_timer *timer) {
 }
 
 // An invalid namespace has no topics, like the one with an empty name.
-static struct broker_list_round *round_of(struct broker_service *service, struct rt_bytes space,
-                                          uint8_t kinds) {
+static struct broker_list_round *round_get_or_add(struct broker_service *service,
+                                                  struct rt_bytes space, uint8_t kinds) {
     struct broker_list_round *round = NULL;
     struct rt_buf key = {0};
     rt_buf_append(&key, RT_BYTES(&kinds, 1));
@@ -122,7 +122,7 @@ static struct broker_list_round *round_of(struct broker_service *service, struct
 void broker_resolve_list(struct broker_service *service, struct rt_bytes space,
                          struct broker_list_query *query) {
     assert(!query->round);
-    query->round = round_of(service, space, (uint8_t)query->kinds);
+    query->round = round_get_or_add(service, space, (uint8_t)query->kinds);
     rt_list_push_back(&query->round->waiting, &query->link);
 }
 

@@ -101,7 +101,8 @@ static void on_service_close(struct broker_service_hook *hook) {
     list_maybe_free(rt_container_of(hook, struct broker_topic_list, hook));
 }
 
-static struct broker_topic_list *list_of(struct broker_service *service, struct rt_bytes space) {
+static struct broker_topic_list *list_get_or_add(struct broker_service *service,
+                                                 struct rt_bytes space) {
     struct broker_topic_list *list = NULL;
     HASH_FIND(hh, service->topic_lists, space.data, space.size, list);
     if (list) return list;
@@ -122,7 +123,7 @@ static struct broker_topic_list *list_of(struct broker_service *service, struct 
 void broker_list_watch_start(struct broker_list_watch *watch, struct broker_service *service,
                              struct rt_bytes space) {
     assert(!watch->list && broker_namespace_is_valid(space));
-    watch->list = list_of(service, space);
+    watch->list = list_get_or_add(service, space);
     rt_list_push_back(&watch->list->watches, &watch->link);
 }
 

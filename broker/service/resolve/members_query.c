@@ -42,7 +42,7 @@ static const char *url_of(const struct members_search *search, const struct brok
 
 // ANSWERING
 
-static void on_back(struct rt_task *task) {
+static void on_returned(struct rt_task *task) {
     struct members_search *search = rt_container_of(task, struct members_search, task);
     struct broker_service *caller = search->caller;
     search->query->done(search->query, search->members, search->count);
@@ -52,7 +52,7 @@ static void on_back(struct rt_task *task) {
 }
 
 static void search_return(struct members_search *search) {
-    rt_task_init(&search->task, on_back, "broker.members_known");
+    rt_task_init(&search->task, on_returned, "broker.members_known");
     rt_post(search->caller->loop, &search->task);
 }
 
@@ -115,7 +115,7 @@ static bool numbers_exchange(const struct members_search *search, struct broker_
     return next > first;
 }
 
-static void on_step(struct meta_record_op *op, rt_err err) {
+static void on_stored(struct meta_record_op *op, rt_err err) {
     struct members_search *search = rt_container_of(op, struct members_search, op);
     bool has_failed = err && err != RT_EEXIST && err != RT_EAGAIN;
     if (has_failed && err != RT_ECANCELED && rt_log_allows(&search->first->log_limit, "broker"))
@@ -131,9 +131,9 @@ static void record_store(struct members_search *search, const json_t *record, bo
     struct rt_buf text = {0};
     rt_json_print(record, &text);
     if (is_new)
-        meta_record_create(records, op, NUMBERS_PATH, rt_buf_bytes(&text), on_step);
+        meta_record_create(records, op, NUMBERS_PATH, rt_buf_bytes(&text), on_stored);
     else
-        meta_record_write(records, op, NUMBERS_PATH, rt_buf_bytes(&text), op->version, on_step);
+        meta_record_write(records, op, NUMBERS_PATH, rt_buf_bytes(&text), op->version, on_stored);
     rt_buf_fini(&text);
 }
 
@@ -143,11 +143,11 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     bool is_new = err == RT_ENOTFOUND;
     json_t *record = NULL;
     if (!peers || search->is_late) return search_advance(search);
-    if (err && !is_new) return on_step(op, err);
+    if (err && !is_new) return on_stored(op, err);
     struct rt_bytes text = is_new ? RT_BYTES_LITERAL("{\"next\":0,\"brokers\":{}}") : op->data;
     if (rt_json_parse(text, &record, NULL) || !is_number(json_object_get(record, "next")) ||
         !json_is_object(json_object_get(record, "brokers")))
-        on_step(op, RT_ECORRUPT);
+        on_stored(op, RT_ECORRUPT);
     else if (numbers_exchange(search, peers, record))
         record_store(search, record, is_new);
     else
@@ -176,7 +176,7 @@ static void on_retry(struct rt_timer *timer) {
     search_advance(rt_container_of(timer, struct members_search, retry));
 }
 
-static void on_limit(struct rt_timer *timer) {
+static void timeout_fire(struct rt_timer *timer) {
     struct members_search *search = rt_container_of(timer, struct members_search, limit);
     search->is_late = true;
     meta_record_cancel(&search->op);
@@ -187,7 +187,7 @@ static void search_begin(struct rt_task *task) {
     if (!peers_of(search)) return search_return(search);
     broker_service_ref(search->first);
     rt_timer_init(&search->retry, search->first->loop, on_retry, "broker.members");
-    rt_timer_init(&search->limit, search->first->loop, on_limit, "broker.members");
+    rt_timer_init(&search->limit, search->first->loop, timeout_fire, "broker.members");
     rt_timer_after(&search->limit, LIMIT_MS * RT_NS_PER_MS);
     search_advance(search);
 }

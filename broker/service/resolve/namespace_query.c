@@ -28,7 +28,7 @@ static int local_compare(const void *a, const void *b) {
     return rt_bytes_compare(*x, *y);
 }
 
-static void wholes_answer(struct wholes_search *search, rt_err err) {
+static void topics_reply(struct wholes_search *search, rt_err err) {
     struct broker_wholes_query *query = search->query;
     struct rt_bytes *locals = (void *)search->locals.data;
     size_t count = err ? 0 : search->locals.size / sizeof(*locals), distinct = 0;
@@ -37,13 +37,13 @@ static void wholes_answer(struct wholes_search *search, rt_err err) {
     for (size_t i = 0; i < count; i++) {
         if (!i || !rt_bytes_equal(locals[i], locals[i - 1])) locals[distinct++] = locals[i];
     }
-    broker_survey_wholes_abandon(query);
+    broker_survey_topic_names_abandon(query);
     query->done(query, err, locals, distinct);
 }
 
-static void wholes_finish(struct wholes_search *search, rt_err err) {
+static void topic_search_finish(struct wholes_search *search, rt_err err) {
     struct broker_service *service = search->service;
-    wholes_answer(search, err);
+    topics_reply(search, err);
     rt_arena_fini(&search->arena);
     rt_buf_fini(&search->locals);
     rt_free(search);
@@ -72,9 +72,10 @@ static void next_root_sync(struct wholes_search *search);
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct wholes_search *search = rt_container_of(op, struct wholes_search, op);
-    if (!search->query || (err && err != RT_ENOTFOUND)) return wholes_finish(search, err);
+    if (!search->query || (err && err != RT_ENOTFOUND)) return topic_search_finish(search, err);
     if (!err) locals_add(search, op->names, op->name_count);
-    if (search->next_root == sizeof(roots) / sizeof(roots[0])) return wholes_finish(search, RT_OK);
+    if (search->next_root == sizeof(roots) / sizeof(roots[0]))
+        return topic_search_finish(search, RT_OK);
     next_root_sync(search);
 }
 
@@ -92,23 +93,23 @@ static void next_root_sync(struct wholes_search *search) {
                        rt_bytes_of(search->path), &search->arena, NULL, on_synced);
 }
 
-static void on_wholes_deadline(struct broker_deadline *deadline, rt_err err) {
-    wholes_answer(rt_container_of(deadline, struct wholes_search, deadline), err);
+static void on_topics_deadline(struct broker_deadline *deadline, rt_err err) {
+    topics_reply(rt_container_of(deadline, struct wholes_search, deadline), err);
 }
 
-void broker_survey_wholes(struct broker_service *service, const char *space,
-                          struct broker_wholes_query *query) {
+void broker_survey_topic_names(struct broker_service *service, const char *space,
+                               struct broker_wholes_query *query) {
     assert(!query->search);
     struct wholes_search *search = query->search = RT_NEW(struct wholes_search);
     search->query = query;
     search->service = service;
     search->space = rt_arena_text(&search->arena, rt_bytes_of(space));
     broker_service_ref(service);
-    broker_deadline_start(&search->deadline, service, 0, on_wholes_deadline);
+    broker_deadline_start(&search->deadline, service, 0, on_topics_deadline);
     next_root_sync(search);
 }
 
-void broker_survey_wholes_abandon(struct broker_wholes_query *query) {
+void broker_survey_topic_names_abandon(struct broker_wholes_query *query) {
     struct wholes_search *search = query->search;
     if (!search) return;
     query->search = NULL;
@@ -126,7 +127,7 @@ struct defaults_search {
     struct broker_deadline deadline;
 };
 
-static void defaults_answer(struct broker_deadline *deadline, rt_err err) {
+static void defaults_reply(struct broker_deadline *deadline, rt_err err) {
     struct defaults_search *search = rt_container_of(deadline, struct defaults_search, deadline);
     struct broker_defaults_query *query = search->query;
     broker_deadline_stop(deadline);
@@ -146,8 +147,8 @@ static void store_describe(struct offload_storage *storage, const struct broker_
         query->has_store && (settings->threshold_size >= 0 || settings->threshold_s >= 0);
 }
 
-static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                     rt_err err) {
+static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                         rt_err err) {
     struct defaults_search *search = rt_container_of(wait, struct defaults_search, wait);
     struct broker_defaults_query *query = search->query;
     struct broker_service *service = search->service;
@@ -162,7 +163,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
         query->ledger_bytes_max = service->topics->options.bytes_max;
         if (query->asks_for_store) store_describe(service->topics->storage->offload, space, query);
     }
-    defaults_answer(&search->deadline, err);
+    defaults_reply(&search->deadline, err);
     rt_free(search);
     broker_service_unref(service);
 }
@@ -172,20 +173,20 @@ void broker_survey_defaults(struct broker_service *service, const struct broker_
     struct defaults_search *search = RT_NEW(struct defaults_search);
     search->query = query;
     search->service = service;
-    search->wait.done = on_space;
+    search->wait.done = on_namespace;
     broker_service_ref(service);
-    broker_deadline_start(&search->deadline, service, BROKER_METADATA_CHECK_MS, defaults_answer);
+    broker_deadline_start(&search->deadline, service, BROKER_METADATA_CHECK_MS, defaults_reply);
     broker_namespace_get(&service->topics->spaces, name->tenant, name->space, &search->wait);
 }
 
-json_t *broker_survey_space_properties(const struct broker_service *service,
-                                       const struct broker_name *name) {
+json_t *broker_survey_namespace_properties(const struct broker_service *service,
+                                           const struct broker_name *name) {
     if (service->is_closing) return NULL;
     return (json_t *)broker_namespace_properties(&service->topics->spaces, name);
 }
 
-bool broker_survey_lacks_space(const struct broker_service *service,
-                               const struct broker_name *name) {
+bool broker_survey_lacks_namespace(const struct broker_service *service,
+                                   const struct broker_name *name) {
     return !service->is_closing &&
            !broker_namespace_record(&service->topics->spaces, broker_name_namespace(name)).size;
 }

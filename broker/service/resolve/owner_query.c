@@ -58,7 +58,7 @@ struct broker_location broker_resolve_here(const struct broker_service *service,
 
 bool broker_resolve_is_here(const struct broker_service *service, const struct broker_name *name) {
     struct broker_ask ask = {.owner = BROKER_OWNER_SELF};
-    broker_ask_topic(&ask, name);
+    broker_ask_set_topic(&ask, name);
     return broker_owners_have(service->topics->owners, service->loop, &ask);
 }
 
@@ -86,7 +86,7 @@ static struct broker_location location_of(struct broker_owner_search *search, bo
                                     .is_authoritative = !is_chosen || ask->is_assigned};
 }
 
-static void query_answer(struct broker_owner_search *search, rt_err err, const char *why) {
+static void query_reply(struct broker_owner_search *search, rt_err err, const char *why) {
     struct broker_owner_query *query = search->query;
     search->query = NULL;
     query->search = NULL;
@@ -94,7 +94,7 @@ static void query_answer(struct broker_owner_search *search, rt_err err, const c
     query->done(query, err);
 }
 
-static void owner_answer(struct broker_owner_search *search, rt_err err) {
+static void owner_reply(struct broker_owner_search *search, rt_err err) {
     search->query->cause = err;
     switch ((int)err) {
     case RT_OK:
@@ -102,26 +102,26 @@ static void owner_answer(struct broker_owner_search *search, rt_err err) {
         search->query->location = location_of(search, !err);
         search->query->location.epoch = search->ask.epoch;
         search->query->bundle_end = search->ask.range.high;
-        return query_answer(search, RT_OK, NULL);
-    case RT_EINVAL: return query_answer(search, err, "Invalid topic name");
-    case RT_ECANCELED: return query_answer(search, err, "The broker is stopping, or is cut off");
+        return query_reply(search, RT_OK, NULL);
+    case RT_EINVAL: return query_reply(search, err, "Invalid topic name");
+    case RT_ECANCELED: return query_reply(search, err, "The broker is stopping, or is cut off");
     case RT_EUNREACHABLE:
-        return query_answer(search, RT_EREFUSED,
-                            "No broker was available to own the topic: the isolation policy of its "
-                            "namespace permits none that runs");
+        return query_reply(search, RT_EREFUSED,
+                           "No broker was available to own the topic: the isolation policy of its "
+                           "namespace permits none that runs");
     case RT_EUNSUPPORTED:
-        return query_answer(
+        return query_reply(
             search, err,
             "The topic has no owner, and the broker cannot connect to other brokers: "
             "see geminga.brokerSecretFile");
-    default: return query_answer(search, RT_EIO, "Failed to look up the owner broker of the topic");
+    default: return query_reply(search, RT_EIO, "Failed to look up the owner broker of the topic");
     }
 }
 
 static void search_finish(struct broker_owner_search *search, rt_err err) {
     struct broker_service *service = search->service;
     broker_deadline_stop(&search->deadline);
-    if (search->query) owner_answer(search, err);
+    if (search->query) owner_reply(search, err);
     rt_arena_fini(&search->ask.arena);
     rt_free(search);
     broker_service_unref(service);
@@ -147,7 +147,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
     struct broker_owner_search *search =
         rt_container_of(deadline, struct broker_owner_search, deadline);
     search->query->cause = RT_ETIMEDOUT;
-    query_answer(search, err, broker_no_metadata);
+    query_reply(search, err, broker_no_metadata);
 }
 
 static const char *text_append(char **end, struct rt_bytes text) {
@@ -164,7 +164,7 @@ void broker_resolve_owner(struct broker_service *service, const struct broker_na
                              .done = on_owner};
     const char *protocol = is_pulsar(query->listener) ? "" : query->listener;
     assert(!query->search);
-    broker_ask_topic(&ask, name);
+    broker_ask_set_topic(&ask, name);
     size_t size = ask.space.size + query->network.size + strlen(protocol) + name->full.size + 4;
     struct broker_owner_search *search = rt_alloc_zero(1, sizeof(*search) + size);
     char *end = search->texts;

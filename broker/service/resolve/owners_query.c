@@ -32,7 +32,7 @@ struct bundle {
     struct rt_list link;
 };
 
-static int space_compare(const struct partition *a, const struct partition *b) {
+static int namespace_compare(const struct partition *a, const struct partition *b) {
     if (a->topic == b->topic) return 0;
     int order = rt_bytes_compare(a->topic->name.tenant, b->topic->name.tenant);
     return order ? order : rt_bytes_compare(a->topic->name.space, b->topic->name.space);
@@ -40,7 +40,7 @@ static int space_compare(const struct partition *a, const struct partition *b) {
 
 static int partition_compare(const void *a, const void *b) {
     const struct partition *x = a, *y = b;
-    int order = space_compare(x, y);
+    int order = namespace_compare(x, y);
     return order ? order : (x->hash > y->hash) - (x->hash < y->hash);
 }
 
@@ -73,7 +73,7 @@ static void search_finish(struct owners_search *search) {
     if (!search->is_asking) search_free(search);
 }
 
-static void on_limit(struct rt_timer *timer) {
+static void timeout_fire(struct rt_timer *timer) {
     search_finish(rt_container_of(timer, struct owners_search, limit));
 }
 
@@ -129,7 +129,7 @@ static void on_bundle(struct broker_ask *ask, rt_err err) {
     if (!search->query) return search_free(search);
     for (search->next++; search->next < search->count; search->next++) {
         const struct partition *partition = &search->partitions[search->next];
-        if (space_compare(partition, &search->partitions[first]) != 0) break;
+        if (namespace_compare(partition, &search->partitions[first]) != 0) break;
         if (!is_last && partition->hash >= ask->range.high) break;
     }
     if (!err) owner_find(search, first, search->next);
@@ -141,7 +141,7 @@ static void next_bundle_find(struct owners_search *search) {
     const struct partition *partition = &search->partitions[search->next];
     struct broker_ask *ask = &search->ask;
     *ask = (struct broker_ask){.only_finds_bundle = true, .done = on_bundle};
-    broker_ask_topic(ask, &partition->topic->name);
+    broker_ask_set_topic(ask, &partition->topic->name);
     ask->space = rt_arena_copy(&search->arena, ask->space);
     ask->hash = partition->hash;
     ask->is_of_leader = false;
@@ -180,7 +180,7 @@ void broker_survey_owners(struct broker_service *service, struct broker_owners_q
     rt_list_init(&search->bundles);
     partitions_sort(search);
     broker_service_ref(service);
-    rt_timer_init(&search->limit, service->loop, on_limit, "broker.owners");
+    rt_timer_init(&search->limit, service->loop, timeout_fire, "broker.owners");
     rt_timer_after(&search->limit, search->count ? query->limit_ms * RT_NS_PER_MS : 0);
     if (search->count) next_bundle_find(search);
 }

@@ -48,8 +48,8 @@ struct broker_partitions_search {
     struct broker_name name;
 };
 
-static void query_answer(struct broker_partitions_search *search, rt_err err, const char *why,
-                         uint32_t partitions) {
+static void query_reply(struct broker_partitions_search *search, rt_err err, const char *why,
+                        uint32_t partitions) {
     struct broker_partitions_query *query = search->query;
     broker_deadline_stop(&search->deadline);
     if (!query) return;
@@ -63,7 +63,7 @@ static void query_answer(struct broker_partitions_search *search, rt_err err, co
 static void search_finish(struct broker_partitions_search *search, rt_err err, const char *why,
                           uint32_t partitions) {
     struct broker_service *service = search->service;
-    query_answer(search, err, why, partitions);
+    query_reply(search, err, why, partitions);
     rt_arena_fini(&search->arena);
     rt_buf_fini(&search->full);
     rt_free(search);
@@ -84,7 +84,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
         rt_container_of(deadline, struct broker_partitions_search, deadline);
     meta_record_cancel(&search->op);
     search->query->cause = RT_ETIMEDOUT;
-    query_answer(search, err, broker_no_metadata, 0);
+    query_reply(search, err, broker_no_metadata, 0);
 }
 
 static void record_read(struct broker_partitions_search *search);
@@ -141,7 +141,7 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
 }
 
 // Starts to claim capacity for `count` topics. Returns false if the tenant has no limit of topics.
-static bool room_claim(struct broker_partitions_search *search, uint32_t count) {
+static bool topic_quota_claim(struct broker_partitions_search *search, uint32_t count) {
     const struct broker_service *service = search->service;
     if (!broker_tenant_limits_topics(service->loop, &search->name)) return false;
     broker_tenant_claim_topics(service->loop, search->name.tenant, count,
@@ -150,7 +150,7 @@ static bool room_claim(struct broker_partitions_search *search, uint32_t count) 
 }
 
 static void missing_topic_decide(struct broker_partitions_search *search) {
-    if (search->needs_room && room_claim(search, 1)) return;
+    if (search->needs_room && topic_quota_claim(search, 1)) return;
     if (!search->creates) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     // The policy may be older than the limit, or another broker has stored it.
     if (search->partitions > broker_partitions_max(search->service->config->partitions_max))
@@ -158,7 +158,7 @@ static void missing_topic_decide(struct broker_partitions_search *search) {
                              "The topic is not created: the namespace's number of partitions for "
                              "new topics is above the broker's limit",
                              0);
-    if (search->partitions && room_claim(search, search->partitions)) return;
+    if (search->partitions && topic_quota_claim(search, search->partitions)) return;
     if (search->partitions) return record_create(search);
     succeed(search, 0);  // a producer or consumer creates it
 }
@@ -209,8 +209,8 @@ static uint32_t new_topic_partitions(const struct broker_partitions_search *sear
 }
 
 // A namespace without a record has the broker's defaults. A topic in it is refused later.
-static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                     rt_err err) {
+static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                         rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(wait, struct broker_partitions_search, space);
     if (!search->query || (err && err != RT_ENOTFOUND)) return fail(search, err);
@@ -235,7 +235,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     bool is_unknown = err ? err != RT_ENOTFOUND : !count;
     if (is_unknown || !search->query) return fail(search, err ? err : RT_ECORRUPT);
     if (!err) return succeed(search, count);
-    search->space.done = on_space;
+    search->space.done = on_namespace;
     broker_namespace_get(&search->service->topics->spaces, search->name.tenant, search->name.space,
                          &search->space);
 }

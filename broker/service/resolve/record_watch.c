@@ -37,7 +37,7 @@ static void reader_maybe_free(struct record_reader *self) {
 
 // DECODING
 
-static rt_err whole_decode(struct rt_bytes data, struct broker_topic_record *record) {
+static rt_err partitioned_decode(struct rt_bytes data, struct broker_topic_record *record) {
     const struct broker_partitions whole = broker_partitions_read(data);
     json_t *value = NULL;
     if (!whole.count || whole.count > BROKER_PARTITIONS_MAX) return RT_ECORRUPT;
@@ -71,7 +71,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (self->is_expired || (err == RT_ENOTFOUND && self->doubts_absence)) err = RT_EUNREACHABLE;
     if (!err)
         err = self->reads_log ? log_decode(op->data, &self->arena, &record)
-                              : whole_decode(op->data, &record);
+                              : partitioned_decode(op->data, &record);
     if (self->watch) self->watch->read(self->watch, err, &record);
     if (self->watch && !err && self->has_changed) self->watch->changed(self->watch);
     json_decref(record.properties);
@@ -111,18 +111,18 @@ static void on_synced(struct meta_record_op *op, rt_err err) {
                      &self->arena, &self->change, on_record);
 }
 
-static void whole_sync(struct record_reader *self) {
+static void partitioned_sync(struct record_reader *self) {
     meta_record_follow(broker_service_records(self->service), &self->op,
                        rt_buf_bytes(&self->whole_path), &self->arena, NULL, on_synced);
 }
 
-static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
-                     rt_err err) {
+static void on_namespace(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                         rt_err err) {
     struct record_reader *self = rt_container_of(wait, struct record_reader, space_wait);
     (void)space;
     if (!self->watch || self->is_expired) return on_record(&self->op, RT_ECANCELED);
     if (err && err != RT_ENOTFOUND) return on_record(&self->op, err);
-    whole_sync(self);
+    partitioned_sync(self);
 }
 
 static void on_deadline(struct broker_deadline *deadline, rt_err err) {
@@ -157,8 +157,8 @@ void broker_record_watch_start(struct broker_record_watch *watch, struct broker_
     // A namespace that was read once is watched from then on.
     if (!watch->awaits_space || service->is_closing ||
         broker_namespace_record(&service->topics->spaces, broker_name_namespace(name)).size)
-        return whole_sync(self);
-    self->space_wait.done = on_space;
+        return partitioned_sync(self);
+    self->space_wait.done = on_namespace;
     broker_namespace_get(&service->topics->spaces, name->tenant, name->space, &self->space_wait);
 }
 

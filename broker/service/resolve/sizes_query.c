@@ -45,7 +45,7 @@ static void disks_check(struct rt_timer *timer) {
     broker_service_unref(caller);
 }
 
-static void on_back(struct rt_task *task) {
+static void on_returned(struct rt_task *task) {
     disks_check(&rt_container_of(task, struct sizes_search, task)->disks_check);
 }
 
@@ -55,11 +55,11 @@ static void loop_visit(struct sizes_search *search, unsigned index) {
     bool is_done = index == search->caller->count;
     search->at = 0;
     search->visited = is_done ? search->caller : search->caller->all[index];
-    rt_task_init(&search->task, is_done ? on_back : topics_measure, "broker.sizes");
+    rt_task_init(&search->task, is_done ? on_returned : topics_measure, "broker.sizes");
     rt_post(search->visited->loop, &search->task);
 }
 
-static void on_topic(struct broker_wait *wait, rt_err err) {
+static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     struct load *load = rt_container_of(wait, struct load, wait);
     struct sizes_search *search = load->search;
     int64_t *size = load->size;
@@ -82,7 +82,7 @@ static void topics_measure(struct rt_task *task) {
         if (search->load_count == LOADS_MAX) return;
         struct load *load = RT_NEW(struct load);
         *load = (struct load){
-            {.done = on_topic, .only_held = true}, search, &search->sizes[search->at]};
+            {.done = on_topic_loaded, .only_held = true}, search, &search->sizes[search->at]};
         search->load_count++;
         broker_topic_get(service->topics, name, &load->wait, false);
     }

@@ -90,7 +90,7 @@ void snapshot_set_persistent(struct broker_topic_snapshot *snapshot, const struc
     sort(names);
 }
 
-static bool is_in(const struct broker_name *name, struct rt_bytes space) {
+static bool is_in_namespace(const struct broker_name *name, struct rt_bytes space) {
     size_t tenant = name->tenant.size;
     return space.size == tenant + 1 + name->space.size &&
            rt_bytes_starts_with(space, name->tenant) && space.data[tenant] == '/' &&
@@ -106,7 +106,7 @@ void snapshot_add_non_persistent(struct broker_topic_snapshot *snapshot,
     if (before.count) memcpy(all.items, before.items, before.count * sizeof(*before.items));
     for (const struct broker_topic *topic = topics->items; topic; topic = topic->hh.next) {
         bool is_there = topic->state == BROKER_TOPIC_READY && !topic->name.is_persistent;
-        if (is_there && is_in(&topic->name, snapshot->space))
+        if (is_there && is_in_namespace(&topic->name, snapshot->space))
             all.items[all.count++] = rt_arena_copy(&snapshot->arena, topic->name.full);
     }
     sort(&all);

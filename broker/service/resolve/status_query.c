@@ -22,7 +22,7 @@ static void trip_return(struct broker_survey_trip *trip, void (*run)(struct rt_t
     rt_post(trip->caller->loop, &trip->task);
 }
 
-static void epochs_back(struct rt_task *task) {
+static void on_epochs_returned(struct rt_task *task) {
     struct broker_epochs_query *query =
         rt_container_of(task, struct broker_epochs_query, trip.task);
     struct broker_service *caller = query->trip.caller;
@@ -36,10 +36,10 @@ static void epochs_find(struct rt_task *task) {
     const struct broker_owners *owners = trip_owners(&query->trip);
     for (size_t i = 0; i < query->count; i++) {
         struct broker_ask ask = {0};
-        broker_ask_topic(&ask, &query->names[i]);
+        broker_ask_set_topic(&ask, &query->names[i]);
         query->epochs[i] = owners ? broker_owners_own_epoch(owners, &ask) : 0;
     }
-    trip_return(&query->trip, epochs_back);
+    trip_return(&query->trip, on_epochs_returned);
 }
 
 void broker_survey_own_epochs(struct broker_service *service, struct broker_epochs_query *query) {

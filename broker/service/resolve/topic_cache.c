@@ -37,7 +37,7 @@ void broker_cached_topic_init(struct broker_cached_topic *topic, struct broker_t
 
 // THE CACHE
 
-static void topic_use(struct broker_cached_topic *topic) {
+static void topic_mark_used(struct broker_cached_topic *topic) {
     rt_list_remove(&topic->link);
     rt_list_push_back(&topic->cache->by_use, &topic->link);
 }
@@ -51,7 +51,7 @@ struct broker_cached_topic *broker_topic_cache_find(struct broker_topic_cache *c
                                                     struct rt_bytes key) {
     struct broker_cached_topic *topic = NULL;
     HASH_FIND(hh, cache->by_name, key.data, key.size, topic);
-    if (topic) topic_use(topic);
+    if (topic) topic_mark_used(topic);
     return topic;
 }
 
@@ -66,7 +66,7 @@ void broker_topic_cache_add(struct broker_cached_topic *topic, struct rt_bytes k
     broker_topic_cache_forget(cache, key);
     if (HASH_COUNT(cache->by_name) == cache->topics_max) oldest_remove(cache);
     HASH_ADD_KEYPTR(hh, cache->by_name, key.data, key.size, topic);
-    topic_use(topic);
+    topic_mark_used(topic);
 }
 
 void broker_topic_cache_open(struct broker_topic_cache *cache, struct broker_service *service,

@@ -34,7 +34,7 @@ static void broadcast_complete(struct broker_broadcast_round *round, const char 
     broadcast->done(broadcast, why, why ? RT_BYTES(NULL, 0) : rt_buf_bytes(&round->answers));
 }
 
-static void on_late(struct rt_timer *timer) {
+static void timeout_fire(struct rt_timer *timer) {
     broadcast_complete(rt_container_of(timer, struct broker_broadcast_round, deadline),
                        "A broker does not answer in time");
 }
@@ -50,8 +50,8 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     return true;
 }
 
-static bool on_answered(struct broker_fan_out *fan_out, size_t index,
-                        const struct broker_refusal *refusal, struct rt_bytes answer) {
+static bool on_reply(struct broker_fan_out *fan_out, size_t index,
+                     const struct broker_refusal *refusal, struct rt_bytes answer) {
     struct broker_broadcast_round *round =
         rt_container_of(fan_out, struct broker_broadcast_round, fan_out);
     (void)index;
@@ -115,11 +115,11 @@ void broker_broadcast_start(struct broker_service *service, struct broker_broadc
         .broadcast = broadcast->done ? broadcast : NULL,
         .service = service,
         .listing = {.listener = broadcast->listener, .done = on_brokers},
-        .fan_out = {.prepare = call_prepare, .answered = on_answered, .done = round_continue},
+        .fan_out = {.prepare = call_prepare, .answered = on_reply, .done = round_continue},
         .handler = broadcast->handler,
         .wants_one = broadcast->wants_one};
     if (broadcast->done) broadcast->round = round;
-    rt_timer_init(&round->deadline, service->loop, on_late, "broker.canvass");
+    rt_timer_init(&round->deadline, service->loop, timeout_fire, "broker.canvass");
     if (broadcast->limit_ms) rt_timer_after(&round->deadline, broadcast->limit_ms * RT_NS_PER_MS);
     rt_buf_append(&round->question, question);
     broker_remote_brokers_list(service, &round->listing);

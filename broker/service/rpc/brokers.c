@@ -66,7 +66,7 @@ static void brokers_gather(struct listing *listing, const struct broker_peers *p
     }
 }
 
-static void on_back(struct rt_task *task) {
+static void on_returned(struct rt_task *task) {
     struct listing *listing = rt_container_of(task, struct listing, task);
     struct broker_service *caller = listing->caller;
     listing->query->done(listing->query, listing->brokers, listing->count);
@@ -81,7 +81,7 @@ static void on_first_loop(struct rt_task *task) {
     bool runs = !first->is_closing && !broker_service_is_stopping(first);
     const struct broker_peers *peers = runs ? broker_owners_peers(first->topics->owners) : NULL;
     if (peers && peers->is_known) brokers_gather(listing, peers);
-    rt_task_init(task, on_back, "broker.brokers_listed");
+    rt_task_init(task, on_returned, "broker.brokers_listed");
     rt_post(listing->caller->loop, task);
 }
 

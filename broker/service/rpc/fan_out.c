@@ -35,8 +35,8 @@ static void slot_advance(struct broker_fan_out_slot *slot) {
     }
 }
 
-static void on_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_reply(struct broker_retried_call *call, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
     struct broker_fan_out_slot *slot = rt_container_of(call, struct broker_fan_out_slot, call);
     struct broker_fan_out *fan_out = slot->fan_out;
     fan_out->in_flight--;
@@ -55,7 +55,7 @@ bool broker_fan_out_start(struct broker_service *service, struct broker_fan_out 
     fan_out->slots = rt_alloc_zero(slot_count(fan_out), sizeof(*fan_out->slots));
     for (size_t i = 0; i < slot_count(fan_out); i++) {
         fan_out->slots[i] = (struct broker_fan_out_slot){
-            .call = {.retry_ms = fan_out->retry_ms, .done = on_answer}, .fan_out = fan_out};
+            .call = {.retry_ms = fan_out->retry_ms, .done = on_reply}, .fan_out = fan_out};
         slot_advance(&fan_out->slots[i]);
     }
     if (!fan_out->in_flight) broker_fan_out_abandon(fan_out);

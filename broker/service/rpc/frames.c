@@ -31,7 +31,7 @@ struct rt_bytes broker_frames_peek(const struct broker_frames *out, size_t size_
 }
 
 // The rest is moved only when it is smaller than what was taken, which keeps the cost linear.
-void broker_frames_take(struct broker_frames *out, size_t size) {
+void broker_frames_consume(struct broker_frames *out, size_t size) {
     assert(size <= out->sealed - out->taken);
     out->taken += size;
     size_t rest = broker_frames_queued(out);

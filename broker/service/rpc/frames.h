@@ -16,7 +16,7 @@ size_t broker_frames_open_size(const struct broker_frames *out);
 void broker_frames_seal(struct broker_frames *out);  // harmless without an open frame
 // The next fragment of the sealed frames, which is valid until the next call.
 struct rt_bytes broker_frames_peek(const struct broker_frames *out, size_t size_max);
-void broker_frames_take(struct broker_frames *out, size_t size);
+void broker_frames_consume(struct broker_frames *out, size_t size);
 void broker_frames_clear(struct broker_frames *out);  // also frees the memory
 
 static inline size_t broker_frames_queued(const struct broker_frames *out) {

@@ -115,7 +115,7 @@ static void route_fail(struct broker_remote_route *route, const char *why) {
 
 // Charges a large bulk reply, and returns false if memory is tight. One large message may end
 // thousands of long polls in one turn, and each reply is a copy.
-static bool answer_charge(struct broker_remote_route *route, size_t size) {
+static bool reply_charge(struct broker_remote_route *route, size_t size) {
     struct rt_loop *loop = route->request.service->loop;
     if (!route->is_bulk || size <= UNCHARGED_BYTES_MAX) return true;
     struct rt_account *account =
@@ -133,13 +133,13 @@ void broker_remote_answer(struct broker_remote_request *request,
         rt_container_of(request, struct broker_remote_route, request);
     if (answer.size > (route->is_bulk ? BROKER_REMOTE_BULK_BYTES_MAX : BROKER_REMOTE_BYTES_MAX))
         refusal = &too_large;
-    if (!refusal && !answer_charge(route, answer.size)) refusal = &no_memory;
+    if (!refusal && !reply_charge(route, answer.size)) refusal = &no_memory;
     if (!refusal) route->answer = rt_arena_copy(&route->arena, answer);
     if (request->machine) return broker_machine_answer(&route->machine_call, refusal);
     route_return(route, refusal);
 }
 
-static void handler_run(struct broker_remote_route *route) {
+static void handler_call(struct broker_remote_route *route) {
     struct broker_remote_request *request = &route->request;
     const struct broker_remote_handler *handler = handler_find(request->service, route->handler);
     if (!handler) return broker_remote_answer(request, &unserved, RT_BYTES(NULL, 0));
@@ -154,11 +154,11 @@ static void on_machine(struct broker_machine_call *call, struct broker_machine *
     route->request.service = broker_machine_service(machine);
     route->request.machine = machine;
     route->request.state = state;
-    handler_run(route);
+    handler_call(route);
 }
 
 static void on_handler_loop(struct rt_task *task) {
-    handler_run(rt_container_of(task, struct broker_remote_route, task));
+    handler_call(rt_container_of(task, struct broker_remote_route, task));
 }
 
 // TO ANOTHER BROKER

@@ -13,8 +13,8 @@ static void attempt_start(struct rt_timer *pause) {
     broker_remote_call_start(call->service, &call->remote);
 }
 
-static void on_answer(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
+static void on_reply(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
     struct broker_retried_call *call = rt_container_of(remote, struct broker_retried_call, remote);
     struct rt_loop *loop = call->service->loop;
     if (refusal && broker_reason_is_temporary(refusal->reason) &&
@@ -37,7 +37,7 @@ void broker_retried_call_start(struct broker_service *service, struct broker_ret
     remote->topic = rt_arena_copy(&call->arena, remote->topic);
     remote->broker = rt_arena_copy(&call->arena, remote->broker);
     remote->bytes = rt_arena_copy(&call->arena, remote->bytes);
-    remote->done = on_answer;
+    remote->done = on_reply;
     rt_timer_init(&call->pause, service->loop, attempt_start, "broker.call_retry");
     attempt_start(&call->pause);
 }

@@ -62,8 +62,8 @@ struct broker_stream_client {
 void broker_stream_client_init(struct broker_stream_client *client, struct rt_loop *loop,
                                const struct broker_stream_client_ops *ops);
 // For a stream that another call has opened: polls at once. `place` is that call's `found`.
-void broker_stream_client_opened(struct broker_stream_client *client,
-                                 enum broker_machine_place place);
+void broker_stream_client_on_opened(struct broker_stream_client *client,
+                                    enum broker_machine_place place);
 // No callback follows. The struct may be freed, or carry a new stream.
 void broker_stream_client_stop(struct broker_stream_client *client);
 

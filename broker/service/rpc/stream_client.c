@@ -42,8 +42,8 @@ void broker_stream_client_init(struct broker_stream_client *client, struct rt_lo
     rt_flush_init(&client->flush, output_send, "broker.stream_send");
 }
 
-void broker_stream_client_opened(struct broker_stream_client *client,
-                                 enum broker_machine_place place) {
+void broker_stream_client_on_opened(struct broker_stream_client *client,
+                                    enum broker_machine_place place) {
     client->calls[BROKER_STREAM_SEND].place = client->calls[BROKER_STREAM_POLL].place = place;
     call_start(client, BROKER_STREAM_POLL);
 }

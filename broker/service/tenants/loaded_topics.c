@@ -28,7 +28,7 @@ static void on_returned(struct rt_task *task) {
 
 static void on_arrived(struct rt_task *task);
 
-static void visit_travel(struct broker_tenant_meter *meter, unsigned index) {
+static void visit_post(struct broker_tenant_meter *meter, unsigned index) {
     const struct broker_service *home = meter->service;
     bool is_over = index == home->count || meter->visit.err;
     meter->visit.index = index;
@@ -48,7 +48,7 @@ static void walk_continue(struct rt_task *task) {
     if (walk->next) return rt_defer(service->loop, task);
     broker_walk_end(service->topics, walk);
     broker_topics_drop(service->topics);
-    visit_travel(meter, meter->visit.index + 1);
+    visit_post(meter, meter->visit.index + 1);
 }
 
 static void on_arrived(struct rt_task *task) {
@@ -56,7 +56,7 @@ static void on_arrived(struct rt_task *task) {
     struct broker_service *service = meter->service->all[meter->visit.index];
     if (broker_service_is_stopping(service)) {
         meter->visit.err = RT_ECANCELED;
-        return visit_travel(meter, meter->visit.index);
+        return visit_post(meter, meter->visit.index);
     }
     broker_topics_hold(service->topics);
     broker_walk_add(service->topics, &meter->visit.walk);
@@ -71,5 +71,5 @@ void meter_loops_visit(struct broker_tenant_meter *meter, meter_step_fn *then) {
     if (!tenant) return then(meter, RT_OK);
     meter->then = then;
     meter->visit.err = RT_OK;
-    visit_travel(meter, 0);
+    visit_post(meter, 0);
 }

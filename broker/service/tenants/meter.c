@@ -20,7 +20,7 @@ static struct broker_tenant_query *query_of(struct rt_list *link) {
 
 // Answers the tenant's queries. Claims of topics are not added to the use, since the measurement
 // has found the created topics.
-static void queries_answer(struct meter_tenant *tenant, rt_err err) {
+static void queries_reply(struct meter_tenant *tenant, rt_err err) {
     rt_list_each_safe (node, &tenant->meter->answering) {
         struct broker_tenant_query *query = query_of(node);
         if (strcmp(query->tenant, tenant->name) != 0) continue;
@@ -54,7 +54,7 @@ static bool has_limits(const struct meter_tenant *tenant) {
     return false;
 }
 
-static void claims_lapse(struct meter_tenant *tenant) {
+static void claims_expire(struct meter_tenant *tenant) {
     if (tenant->meter->began_ns < tenant->lapsing_ns) return;
     rt_quota_hold(tenant->account, RT_QUOTA_TOPICS, -tenant->lapsing_claims);
     tenant->lapsing_claims = rt_quota_get(tenant->account, RT_QUOTA_TOPICS).held;
@@ -73,14 +73,14 @@ static void tenant_conclude(struct meter_tenant *tenant, rt_err err) {
         quota.limit = tenant->limits.of[kind];
         rt_quota_set(tenant->account, kind, quota);
     }
-    if (!err) claims_lapse(tenant);
+    if (!err) claims_expire(tenant);
     tenant->is_full = rt_quota_is_reached(tenant->account, RT_QUOTA_STORED_BYTES);
     if (!was_full && tenant->is_full) {
         rt_log_warn("broker", "a tenant has reached its limit of stored bytes tenant=%s",
                     tenant->name);
         meter_hurry(tenant->meter);
     }
-    if (tenant->is_asked) queries_answer(tenant, err);
+    if (tenant->is_asked) queries_reply(tenant, err);
     tenant->is_asked = false;
     if (has_limits(tenant)) return;
     rt_quota_hold(tenant->account, RT_QUOTA_TOPICS,
@@ -181,7 +181,7 @@ static void round_begin(struct rt_timer *timer) {
     meter->began_ns = rt_loop_now(timer->loop);
     rt_list_splice(&meter->answering, &meter->queries);
     rt_list_each (node, &meter->answering)
-        meter_tenant_get(meter, rt_bytes_of(query_of(node)->tenant))->is_asked = true;
+        meter_tenant_get_or_add(meter, rt_bytes_of(query_of(node)->tenant))->is_asked = true;
     meter_tenants_read(meter, on_tenants_read);
 }
 

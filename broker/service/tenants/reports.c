@@ -73,8 +73,8 @@ static struct rt_bytes path_of(struct broker_tenant_meter *meter, struct rt_byte
 
 // Tracks how long a report has been unchanged. A longer gap between two readings counts as one
 // pause: while the metadata service is unreachable, no broker can renew its report.
-static bool staleness_note(struct broker_tenant_meter *meter, struct rt_bytes name,
-                           const struct meta_record_op *read) {
+static bool staleness_update(struct broker_tenant_meter *meter, struct rt_bytes name,
+                             const struct meta_record_op *read) {
     struct meter_reporter *known = NULL;
     HASH_FIND(hh, meter->reporters, name.data, name.size, known);
     const bool is_unchanged =
@@ -117,7 +117,8 @@ static void on_report(struct meta_record_op *op, rt_err err) {
     const struct rt_bytes name = meter->reading.names[meter->reading.count];
     if (!err)
         meter_report_read(meter, op->data,
-                          staleness_note(meter, name, op) || is_of_dead_broker(meter->service, op));
+                          staleness_update(meter, name, op) ||
+                              is_of_dead_broker(meter->service, op));
     next_read(meter);
 }
 

@@ -124,9 +124,10 @@ static inline void meter_stat_add(struct meter_stat **all, struct rt_arena *aren
     HASH_ADD(hh, *all, key, sizeof(statistic->key), statistic);
 }
 
-// tenant_list.c. meter_tenant_get finds or adds a tenant. meter_tenant_free ends one, whose limits
-// then no longer apply.
-struct meter_tenant *meter_tenant_get(struct broker_tenant_meter *meter, struct rt_bytes name);
+// tenant_list.c. meter_tenant_get_or_add finds or adds a tenant. meter_tenant_free ends one, whose
+// limits then no longer apply.
+struct meter_tenant *meter_tenant_get_or_add(struct broker_tenant_meter *meter,
+                                             struct rt_bytes name);
 void meter_tenant_free(struct meter_tenant *tenant);
 
 // reports.c. Adds a report to the statistics of the round. Of a stale report only the topics are

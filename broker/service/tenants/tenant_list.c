@@ -19,7 +19,8 @@ static void on_list_changed(struct meta_client_watch *watch, const struct proto_
     meter->hurry(meter);
 }
 
-struct meter_tenant *meter_tenant_get(struct broker_tenant_meter *meter, struct rt_bytes name) {
+struct meter_tenant *meter_tenant_get_or_add(struct broker_tenant_meter *meter,
+                                             struct rt_bytes name) {
     struct meter_tenant *tenant = meter_tenant_find(meter, name);
     if (tenant) return tenant;
     tenant = rt_alloc_zero(1, sizeof(*tenant) + name.size + 1);
@@ -53,7 +54,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     json_t *record = NULL;
     meter->at = tenant->hh.next;
     tenant->is_outdated |= err != RT_OK;
-    tenant->err = err ? err : broker_auth_record(op->data, &record);
+    tenant->err = err ? err : broker_auth_record_parse(op->data, &record);
     if (!tenant->err) tenant->limits = broker_tenant_limits_read(record);
     json_decref(record);
     if (err == RT_ENOTFOUND) meter_tenant_free(tenant);
@@ -96,7 +97,8 @@ static void on_list(struct meta_record_op *op, rt_err err) {
                                   RT_BYTES_LITERAL(ROOT), &meter->scratch, &meter->list_watch,
                                   on_root);
     meter->is_list_outdated |= err != RT_OK;
-    for (size_t i = 0; !err && i < op->name_count; i++) (void)meter_tenant_get(meter, op->names[i]);
+    for (size_t i = 0; !err && i < op->name_count; i++)
+        (void)meter_tenant_get_or_add(meter, op->names[i]);
     records_read(meter);
 }
 

@@ -33,9 +33,9 @@ static void on_delivered(struct broker_remote_call *call, const struct broker_re
     request->released(request);
 }
 
-static void machine_tell(struct broker_service *service, const struct broker_name *partition,
-                         const struct service_txn_outcome *outcome,
-                         struct service_request *request) {
+static void machine_notify(struct broker_service *service, const struct broker_name *partition,
+                           const struct service_txn_outcome *outcome,
+                           struct service_request *request) {
     const struct service_txn_order order = {
         .step = SERVICE_STEP_END_ON_SUBSCRIPTION, .txn = outcome->txn, .commits = outcome->commits};
     struct delivery *self = RT_NEW(struct delivery);
@@ -65,6 +65,6 @@ rt_err service_txn_deliver(struct broker_service *service, const struct broker_p
         !broker_name_parse(outcome->topic, &name);
     if (!is_machine || !broker_principal_is_superuser(principal))
         return service_txn_end(service, principal, outcome, request);
-    machine_tell(service, &name, outcome, request);
+    machine_notify(service, &name, outcome, request);
     return RT_OK;
 }

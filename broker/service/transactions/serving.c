@@ -36,7 +36,7 @@ static void serving_end(struct serving *self) {
 
 // QUESTIONS
 
-static void on_answered(struct service_request *request, const struct broker_refusal *refusal) {
+static void on_reply(struct service_request *request, const struct broker_refusal *refusal) {
     struct question *question = rt_container_of(request, struct question, txn.request);
     struct serving *self = question->serving;
     question->is_answered = true;
@@ -51,7 +51,7 @@ static void on_released(struct service_request *request) {
                                                "The coordinator has too many open transactions"};
     struct question *question = rt_container_of(request, struct question, txn.request);
     struct serving *self = question->serving;
-    if (!question->is_answered) on_answered(request, &full);
+    if (!question->is_answered) on_reply(request, &full);
     if (--self->questions == 0) self->next(self);
 }
 
@@ -60,11 +60,11 @@ static bool is_wanted(const struct service_txn_request *request) {
     return true;
 }
 
-static struct service_txn_request *question_new(struct serving *self,
-                                                struct service_txn_request asked,
-                                                serving_step_fn *next) {
+static struct service_txn_request *txn_request_new(struct serving *self,
+                                                   struct service_txn_request asked,
+                                                   serving_step_fn *next) {
     struct question *question = rt_arena_alloc(&self->arena, sizeof(*question));
-    asked.request = (struct service_request){on_answered, on_released};
+    asked.request = (struct service_request){on_reply, on_released};
     asked.txn = self->order.txn;
     asked.is_wanted = is_wanted;
     *question = (struct question){.txn = asked, .serving = self};
@@ -73,9 +73,10 @@ static struct service_txn_request *question_new(struct serving *self,
     return &question->txn;
 }
 
-static void coordinator_ask(struct serving *self, struct service_txn_request asked,
-                            serving_step_fn *next) {
-    service_txn_ask(self->request->service, &self->principal, question_new(self, asked, next));
+static void coordinator_call(struct serving *self, struct service_txn_request asked,
+                             serving_step_fn *next) {
+    service_txn_submit(self->request->service, &self->principal,
+                       txn_request_new(self, asked, next));
 }
 
 // AT THE COORDINATOR
@@ -84,7 +85,7 @@ static void topics_join(struct serving *self, serving_step_fn *next) {
     const struct service_txn_request join = {.action = SERVICE_TXN_JOIN,
                                              .topics = self->order.topics,
                                              .topic_count = self->order.topic_count};
-    coordinator_ask(self, join, next);
+    coordinator_call(self, join, next);
 }
 
 // Aborts the transaction after a refusal, since no caller knows it. The abort may wait for the
@@ -105,7 +106,7 @@ static void on_begun(struct serving *self) {
                                              .subscriptions = &self->order.participant,
                                              .subscription_count = 1};
     if (self->refusal.why) return serving_end(self);
-    coordinator_ask(self, join, on_topics_joined);
+    coordinator_call(self, join, on_topics_joined);
     topics_join(self, on_topics_joined);
 }
 
@@ -118,7 +119,7 @@ static void on_connected(struct serving *self) {
                                               .commits = order->commits};
     if (self->refusal.why || order->step == SERVICE_STEP_WAKE) return serving_end(self);
     if (order->step == SERVICE_STEP_JOIN) return topics_join(self, serving_end);
-    coordinator_ask(self, asked, begins ? on_begun : serving_end);
+    coordinator_call(self, asked, begins ? on_begun : serving_end);
 }
 
 // AT A PARTICIPANT
@@ -133,14 +134,14 @@ static void outcome_deliver(struct serving *self) {
         .topic = self->request->topic->full,
         .subscription = is_topic ? NULL : &order->participant.subscription};
     struct service_txn_request *question =
-        question_new(self, (struct service_txn_request){0}, serving_end);
+        txn_request_new(self, (struct service_txn_request){0}, serving_end);
     if (service_txn_deliver(self->request->service, &self->principal, &outcome, &question->request))
         serving_end(self);  // a topic that cannot exist has nothing to end
 }
 
 // CALLS
 
-static void call_run(struct broker_remote_request *request) {
+static void call_serve(struct broker_remote_request *request) {
     struct serving *self = RT_NEW(struct serving);
     struct service_txn_order *order = &self->order;
     self->request = request;
@@ -159,12 +160,12 @@ static void call_run(struct broker_remote_request *request) {
             (struct broker_refusal){BROKER_REASON_OTHER, "The topic is not the coordinator's"};
         return serving_end(self);
     }
-    coordinator_ask(self, (struct service_txn_request){.action = SERVICE_TXN_CONNECT},
-                    on_connected);
+    coordinator_call(self, (struct service_txn_request){.action = SERVICE_TXN_CONNECT},
+                     on_connected);
 }
 
 void service_txn_calls_serve(struct broker_service *service) {
     static const struct broker_remote_handler handler = {.name = SERVICE_TXN_HANDLER,
-                                                         .run = call_run};
+                                                         .run = call_serve};
     broker_remote_handler_add(service, &handler);
 }

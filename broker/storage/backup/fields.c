@@ -31,7 +31,7 @@ void backup_compress(struct rt_bytes plain, struct rt_buf *out) {
     out->size += size;
 }
 
-rt_err backup_expand(struct rt_bytes packed, size_t size_max, struct rt_buf *out) {
+rt_err backup_decompress(struct rt_bytes packed, size_t size_max, struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(packed);
     size_t size = (size_t)backup_read_up_to(&r, size_max);
     if (rt_reader_failed(&r)) return RT_ECORRUPT;
@@ -42,12 +42,12 @@ rt_err backup_expand(struct rt_bytes packed, size_t size_max, struct rt_buf *out
     return err;
 }
 
-void backup_sum_append(struct rt_buf *out, size_t from) {
+void backup_checksum_append(struct rt_buf *out, size_t from) {
     struct rt_writer w = rt_writer_into(out);
     rt_write_be32(&w, rt_crc32c(0, rt_bytes_skip(rt_buf_bytes(out), from)));
 }
 
-bool backup_sum_take(struct rt_bytes *bytes) {
+bool backup_checksum_strip(struct rt_bytes *bytes) {
     if (bytes->size < sizeof(uint32_t)) return false;
     struct rt_reader r = rt_reader_over(*bytes);
     *bytes = rt_read_bytes(&r, bytes->size - sizeof(uint32_t));

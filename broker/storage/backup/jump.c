@@ -27,7 +27,8 @@ int64_t backup_jump_seconds(uint64_t cut_ms, uint64_t now_ms) {
 
 // THE RECORDS OF TOPICS
 
-static const char *text_of(struct jump *self, const struct proto_ml_info *info, const char *key) {
+static const char *property_text(struct jump *self, const struct proto_ml_info *info,
+                                 const char *key) {
     for (size_t i = 0; i < info->property_count; i++) {
         if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
             return rt_arena_text(self->arena, info->properties[i].value);
@@ -36,8 +37,9 @@ static const char *text_of(struct jump *self, const struct proto_ml_info *info, 
 }
 
 // Returns the number in the property, after its first comma if it has one, or 0 if there is none.
-static int64_t number_of(struct jump *self, const struct proto_ml_info *info, const char *key) {
-    const char *text = text_of(self, info, key), *comma = strchr(text, ',');
+static int64_t property_number(struct jump *self, const struct proto_ml_info *info,
+                               const char *key) {
+    const char *text = property_text(self, info, key), *comma = strchr(text, ',');
     long long number = strtoll(comma ? comma + 1 : text, NULL, 10);
     return number > 0 && number < INT64_MAX / 2 ? number : 0;
 }
@@ -59,19 +61,19 @@ static void property_set(struct jump *self, struct proto_ml_info *info, const ch
 // Returns a number for the property beyond all that the lost cluster has used since `reached`.
 static const char *number_raise(struct jump *self, const struct proto_ml_info *info,
                                 const char *key, int64_t reached) {
-    const int64_t old = number_of(self, info, key);
+    const int64_t old = property_number(self, info, key);
     return rt_arena_print(self->arena, "%" PRId64,
                           (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S);
 }
 
 // Raises the offset floors, also of a topic without offsets, which may have got them after the cut.
 static void floors_raise(struct jump *self, struct proto_ml_info *info) {
-    const char *floor =
-        number_raise(self, info, BACKUP_OFFSET_FLOOR, number_of(self, info, OFFSETS_PROPERTY));
+    const char *floor = number_raise(self, info, BACKUP_OFFSET_FLOOR,
+                                     property_number(self, info, OFFSETS_PROPERTY));
     const int64_t first = info->ledger_count ? info->ledgers[info->ledger_count - 1].ledger + 1 : 0;
     property_set(self, info, BACKUP_LEDGER_FLOORS,
                  rt_arena_print(self->arena, "%s%" PRId64 ",%s;",
-                                text_of(self, info, BACKUP_LEDGER_FLOORS), first, floor));
+                                property_text(self, info, BACKUP_LEDGER_FLOORS), first, floor));
     property_set(self, info, BACKUP_OFFSET_FLOOR, floor);
 }
 

@@ -77,7 +77,7 @@ rt_err backup_manifest_encode(const struct backup_manifest *manifest, struct rt_
         rt_write_u8(&w, VERSION);
         rt_write_bytes(&w, RT_BYTES(hmac.bytes, sizeof(hmac.bytes)));
         rt_write_bytes(&w, rt_buf_bytes(&packed));
-        backup_sum_append(out, from);
+        backup_checksum_append(out, from);
     }
     rt_buf_fini(&body);
     rt_buf_fini(&packed);
@@ -120,7 +120,8 @@ rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct backup_manifest *manifest, struct rt_why *why) {
     if (!rt_bytes_starts_with(bytes, MAGIC))
         return rt_why_set(why, RT_ECORRUPT, "it is not the manifest of a backup");
-    if (!backup_sum_take(&bytes)) return rt_why_set(why, RT_ECORRUPT, "its checksum is wrong");
+    if (!backup_checksum_strip(&bytes))
+        return rt_why_set(why, RT_ECORRUPT, "its checksum is wrong");
     struct rt_reader r = rt_reader_over(rt_bytes_skip(bytes, MAGIC.size));
     unsigned version = rt_read_u8(&r);
     if (version > VERSION)
@@ -131,7 +132,7 @@ rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
     if (hmac.size) memcpy(manifest->hmac, hmac.data, hmac.size);
     rt_sha256_of(packed, manifest->digest);
     struct rt_buf body = {0};
-    bool is_whole = !backup_expand(packed, BACKUP_MANIFEST_BYTES_MAX, &body) &&
+    bool is_whole = !backup_decompress(packed, BACKUP_MANIFEST_BYTES_MAX, &body) &&
                     body_read(rt_buf_bytes(&body), version, arena, manifest);
     rt_buf_fini(&body);
     return is_whole ? RT_OK : rt_why_set(why, RT_ECORRUPT, "it is malformed");

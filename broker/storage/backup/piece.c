@@ -28,7 +28,7 @@ bool backup_piece_add(struct backup_piece_writer *writer, struct rt_bytes payloa
 
 void backup_piece_end(struct backup_piece_writer *writer) {
     assert(writer->entries > 0);
-    backup_sum_append(&writer->bytes, 0);
+    backup_checksum_append(&writer->bytes, 0);
     assert(writer->bytes.size <= BACKUP_PIECE_BYTES_MAX);
 }
 
@@ -57,7 +57,7 @@ rt_err backup_piece_unseal(struct rt_bytes sealed, const struct backup_key *key,
 
 rt_err backup_piece_open(struct rt_bytes bytes, int64_t ledger, const struct backup_piece *piece,
                          struct backup_piece_reader *reader) {
-    if (!backup_sum_take(&bytes)) return RT_ECORRUPT;
+    if (!backup_checksum_strip(&bytes)) return RT_ECORRUPT;
     struct rt_reader r = rt_reader_over(bytes);
     if (rt_read_u8(&r) > VERSION) return RT_EUNSUPPORTED;
     if (rt_read_varint(&r) != (uint64_t)ledger) return RT_ECORRUPT;

@@ -20,7 +20,7 @@ static const struct scheme {
                {"oss://", "aliyun-oss"}};
 
 // Ends the text at the first separator. Returns what follows it, or "".
-static char *split(char *text, char separator) {
+static char *text_split(char *text, char separator) {
     char *found = strchr(text, separator);
     if (!found) return text + strlen(text);
     *found = '\0';
@@ -31,8 +31,8 @@ static rt_err parameters_parse(char *rest, struct object_store_settings *setting
                                struct rt_why *why) {
     while (*rest) {
         char *name = rest;
-        rest = split(name, '&');
-        const char *value = split(name, '=');
+        rest = text_split(name, '&');
+        const char *value = text_split(name, '=');
         if (strcmp(name, "endpoint") == 0)
             settings->endpoint = value;
         else if (strcmp(name, "region") == 0)
@@ -48,7 +48,7 @@ static rt_err prefix_parse(char *rest, struct rt_arena *arena, struct backup_pla
                            struct rt_why *why) {
     while (*rest) {
         char *part = rest;
-        rest = split(part, '/');
+        rest = text_split(part, '/');
         if (part[0] == '.' || (part[0] && !text_fits_host(part, "._")))
             return rt_why_set(why, RT_EINVAL,
                               "a prefix has only letters, digits and -._/, and no part of it "
@@ -69,10 +69,10 @@ rt_err backup_place_parse(const char *url, struct rt_arena *arena, struct backup
     for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
         if (!text_starts_with(url, schemes[i].prefix)) continue;
         char *bucket = rt_arena_text(arena, rt_bytes_of(url + strlen(schemes[i].prefix)));
-        char *parameters = split(bucket, '?');
+        char *parameters = text_split(bucket, '?');
         if (strchr(bucket, '@') || strchr(parameters, '@'))
             return rt_why_set(why, RT_EINVAL, "credentials belong in the environment");
-        char *prefix = split(bucket, '/');
+        char *prefix = text_split(bucket, '/');
         if (!bucket[0]) return rt_why_set(why, RT_EINVAL, "the URL names no bucket");
         place->settings.driver = schemes[i].driver;
         place->settings.bucket = bucket;
@@ -106,10 +106,10 @@ const char *backup_object_key(const struct backup_place *place, enum backup_kind
 
 // LISTING
 
-static void entry_take(struct backup_listing *listing, const struct object_entry *entry) {
+static void listing_entry_add(struct backup_listing *listing, const struct object_entry *entry) {
     if (strlen(entry->key) < listing->folder_size) return;
     char *instance = rt_arena_text(listing->arena, rt_bytes_of(entry->key + listing->folder_size));
-    const char *name = split(instance, '/');
+    const char *name = text_split(instance, '/');
     if (!backup_instance_is_valid(instance) || strspn(name, "0123456789") != NUMBER_DIGITS ||
         name[NUMBER_DIGITS] != (listing->kind == BACKUP_HOLDS ? '-' : '\0'))
         return;
@@ -154,9 +154,10 @@ static void listing_end(struct backup_listing *listing, rt_err err) {
     listing->done(listing, err);
 }
 
-static void page_listed(struct object_list *list, rt_err err) {
+static void on_page_listed(struct object_list *list, rt_err err) {
     struct backup_listing *listing = rt_container_of(list, struct backup_listing, list);
-    for (size_t i = 0; !err && i < list->entry_count; i++) entry_take(listing, &list->entries[i]);
+    for (size_t i = 0; !err && i < list->entry_count; i++)
+        listing_entry_add(listing, &list->entries[i]);
     if (!err && list->next) {
         list->after = rt_arena_optional_text(listing->arena, list->next);
         return object_list(listing->place->store, list);
@@ -165,7 +166,7 @@ static void page_listed(struct object_list *list, rt_err err) {
     if (err || !has_roster || !listing->instance || listing->uploads)
         return listing_end(listing, err);
     found_publish(listing);
-    backup_roster_consult(listing, entry_take, listing_end);
+    backup_roster_consult(listing, listing_entry_add, listing_end);
 }
 
 void backup_list(const struct backup_place *place, struct backup_listing *listing) {
@@ -177,11 +178,11 @@ void backup_list(const struct backup_place *place, struct backup_listing *listin
     if (listing->instance)
         prefix = rt_arena_print(listing->arena, "%s%s/", prefix, listing->instance);
     listing->list =
-        (struct object_list){.prefix = prefix, .uploads = listing->uploads, .done = page_listed};
+        (struct object_list){.prefix = prefix, .uploads = listing->uploads, .done = on_page_listed};
     object_list(place->store, &listing->list);
 }
 
-size_t backup_listing_from(const struct backup_listing *listing, uint64_t number) {
+size_t backup_listing_lower_bound(const struct backup_listing *listing, uint64_t number) {
     size_t low = 0, high = listing->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -194,7 +195,7 @@ size_t backup_listing_from(const struct backup_listing *listing, uint64_t number
 }
 
 size_t backup_listing_find(const struct backup_listing *listing, uint64_t number) {
-    const size_t at = backup_listing_from(listing, number);
+    const size_t at = backup_listing_lower_bound(listing, number);
     return at < listing->count && listing->objects[at].number == number ? at : listing->count;
 }
 
@@ -210,7 +211,7 @@ uint64_t backup_listing_unfinished(const struct backup_listing *packs,
 
 // WHOLE OBJECTS
 
-static void step_loaded(struct object_get *get, rt_err err) {
+static void on_range_loaded(struct object_get *get, rt_err err) {
     struct backup_load *load = rt_container_of(get, struct backup_load, get);
     if (err) return load->done(load, err);
     size_t size = get->data.size;
@@ -226,13 +227,14 @@ static void step_loaded(struct object_get *get, rt_err err) {
 void backup_load(const struct backup_place *place, struct backup_load *load) {
     rt_buf_clear(&load->bytes);
     load->store = place->store;
-    load->get = (struct object_get){.key = load->key, .size = LOAD_STEP_BYTES, .done = step_loaded};
+    load->get =
+        (struct object_get){.key = load->key, .size = LOAD_STEP_BYTES, .done = on_range_loaded};
     object_get(load->store, &load->get);
 }
 
-rt_err backup_manifest_take(const struct backup_load *load, const struct backup_object *object,
-                            struct rt_arena *arena, struct backup_manifest *manifest,
-                            struct rt_why *why) {
+rt_err backup_manifest_decode_checked(const struct backup_load *load,
+                                      const struct backup_object *object, struct rt_arena *arena,
+                                      struct backup_manifest *manifest, struct rt_why *why) {
     rt_err err = backup_manifest_decode(rt_buf_bytes(&load->bytes), arena, manifest, why);
     if (!err &&
         (manifest->id != object->number || strcmp(manifest->instance, object->instance) != 0))
@@ -240,15 +242,15 @@ rt_err backup_manifest_take(const struct backup_load *load, const struct backup_
     return err ? rt_why_prefix(why, err, "%s", object->key) : RT_OK;
 }
 
-static void save_ended(struct object_put *put, rt_err err) {
+static void on_save_ended(struct object_put *put, rt_err err) {
     struct backup_save *save = rt_container_of(put, struct backup_save, put);
     if (!save->err) save->why = put->why;
     save->done(save, save->err ? save->err : err);
 }
 
-static void save_written(struct object_put *put, rt_err err) {
+static void on_save_written(struct object_put *put, rt_err err) {
     struct backup_save *save = rt_container_of(put, struct backup_save, put);
-    put->done = save_ended;
+    put->done = on_save_ended;
     if (!err) return object_put_end(put);
     save->err = err;
     save->why = put->why;
@@ -258,7 +260,7 @@ static void save_written(struct object_put *put, rt_err err) {
 void backup_save(const struct backup_place *place, struct backup_save *save) {
     save->err = RT_OK;
     save->put =
-        (struct object_put){.key = save->key, .size = save->bytes.size, .done = save_written};
+        (struct object_put){.key = save->key, .size = save->bytes.size, .done = on_save_written};
     object_put_begin(place->store, &save->put);
     object_put_write(&save->put, &save->bytes, 1);
 }

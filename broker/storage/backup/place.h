@@ -76,7 +76,7 @@ void backup_list(const struct backup_place *place, struct backup_listing *listin
 // Returns the index of the object with this number in a listing of one instance, or `count`.
 size_t backup_listing_find(const struct backup_listing *listing, uint64_t number);
 // Like backup_listing_find, but finds the first object with at least this number.
-size_t backup_listing_from(const struct backup_listing *listing, uint64_t number);
+size_t backup_listing_lower_bound(const struct backup_listing *listing, uint64_t number);
 uint64_t backup_listing_last(const struct backup_listing *listing);  // the highest number, or 0
 // Returns the number of the last backup if it has left packs but no manifest, otherwise 0.
 uint64_t backup_listing_unfinished(const struct backup_listing *packs,
@@ -93,9 +93,9 @@ struct backup_load {
 };
 void backup_load(const struct backup_place *place, struct backup_load *load);
 // Decodes the manifest that `load` has read, and checks that it matches the object's name.
-rt_err backup_manifest_take(const struct backup_load *load, const struct backup_object *object,
-                            struct rt_arena *arena, struct backup_manifest *manifest,
-                            struct rt_why *why);
+rt_err backup_manifest_decode_checked(const struct backup_load *load,
+                                      const struct backup_object *object, struct rt_arena *arena,
+                                      struct backup_manifest *manifest, struct rt_why *why);
 
 // WRITES a whole object.
 struct backup_save {

@@ -61,7 +61,7 @@ static uint64_t now_ns(const struct backup_refill_state *self) {
 }
 
 // Returns whether the refill is closing. If so, frees it once its last operation has ended.
-static bool is_closing(struct backup_refill_state *self) {
+static bool close_continue(struct backup_refill_state *self) {
     if (!self->closed) return false;
     if (self->is_at_record || self->is_listing || self->is_closing_store) return true;
     rt_defer(self->context->loop, self->closed);
@@ -125,7 +125,7 @@ static void hold_release(struct backup_refill_state *self) {
 
 static void fills_start(struct backup_refill_state *self);
 
-static uint64_t booked(struct ledger_fill *fill) {
+static uint64_t reserved_bytes(struct ledger_fill *fill) {
     const struct backup_refill_state *self = rt_container_of(fill, struct refill_slot, fill)->state;
     uint64_t bytes = self->recent[0] + self->recent[1];
     for (const struct refill_slot *slot = self->slots; slot < self->slots + FILLS; slot++)
@@ -133,14 +133,14 @@ static uint64_t booked(struct ledger_fill *fill) {
     return bytes;
 }
 
-static void recent_age(struct backup_refill_state *self) {
+static void recent_bytes_rotate(struct backup_refill_state *self) {
     if (now_ns(self) - self->recent_ns < SPACE_LAG_MS * RT_NS_PER_MS) return;
     self->recent_ns = now_ns(self);
     self->recent[1] = self->recent[0];
     self->recent[0] = 0;
 }
 
-static uint64_t pause_ns(struct ledger_fill *fill, size_t bytes) {
+static uint64_t throttle_charge(struct ledger_fill *fill, size_t bytes) {
     struct backup_refill_state *self = rt_container_of(fill, struct refill_slot, fill)->state;
     if (!self->refill->bytes_per_s) return 0;
     if (self->due_ns < now_ns(self)) self->due_ns = now_ns(self);
@@ -175,8 +175,8 @@ static void fills_start(struct backup_refill_state *self) {
     for (struct refill_slot *slot = self->slots; slot < self->slots + FILLS; slot++) {
         if (slot->is_busy || !self->left.size || self->is_full) continue;
         *slot = (struct refill_slot){.fill = {.disk_percent = self->refill->disk_percent,
-                                              .booked = booked,
-                                              .pause_ns = pause_ns,
+                                              .booked = reserved_bytes,
+                                              .pause_ns = throttle_charge,
                                               .shape = self->refill->shape,
                                               .preference = backup_note_preference,
                                               .done = on_filled},
@@ -213,7 +213,7 @@ static void failed_retry(struct backup_refill_state *self) {
 static void on_written(struct meta_record_op *op, rt_err err) {
     struct backup_refill_state *self = rt_container_of(op, struct backup_refill_state, record);
     self->is_at_record = false;
-    if (is_closing(self)) return;
+    if (close_continue(self)) return;
     if (err) return round_abandon(self);  // another broker has led meanwhile
     if (self->restored.ledgers_left) return;
     rt_log_info("restore", "all ledgers are on the bookies; the backup is not needed any more");
@@ -255,7 +255,7 @@ static void on_listed(struct ledger_store_op *op, rt_err err) {
     struct backup_refill_state *self = rt_container_of(op, struct backup_refill_state, listing);
     size_t count = 0;
     self->is_listing = false;
-    if (is_closing(self)) return;
+    if (close_continue(self)) return;
     if (err) return round_abandon(self);
     while (count < op->count && (uint64_t)self->page[count] < self->restored.ledgers_below) count++;
     rt_buf_append(&self->left, RT_BYTES(self->page, count * sizeof(int64_t)));
@@ -275,7 +275,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     struct backup_refill_state *self = rt_container_of(op, struct backup_refill_state, record);
     struct rt_why why;
     self->is_at_record = false;
-    if (is_closing(self) || (err && err != RT_ENOTFOUND)) return;
+    if (close_continue(self) || (err && err != RT_ENOTFOUND)) return;
     if (!err && (err = backup_restored_decode(op->data, &self->arena, &self->restored, &why)))
         rt_log_error("restore", "no ledger is copied from the backup why=\"%s\"", why.text);
     if (err || !self->restored.ledgers_left) return rt_timer_cancel(&self->tick);
@@ -297,7 +297,7 @@ static void on_tick(struct rt_timer *timer) {
     if (self->step == READS) return record_read(self);
     if (!self->refill->leads(self->refill)) return round_abandon(self);
     hold_renew(self);
-    recent_age(self);
+    recent_bytes_rotate(self);
     failed_retry(self);
     self->is_full = false;
     fills_start(self);
@@ -318,7 +318,7 @@ static void on_store_closed(struct rt_task *task) {
     struct backup_refill_state *self =
         rt_container_of(task, struct backup_refill_state, store_closed);
     self->is_closing_store = false;
-    is_closing(self);
+    close_continue(self);
 }
 
 static void store_close(struct backup_refill_state *self) {
@@ -338,8 +338,8 @@ void backup_refill_close(struct backup_refill *refill, struct rt_loop *loop,
     if (self->is_listing) ledger_store_cancel(&self->listing);
     self->is_closing_store = self->place.store != NULL;
     if (self->is_at_hold)
-        object_store_give_up(self->place.store);
+        object_store_cancel_all(self->place.store);
     else if (self->place.store)
         store_close(self);
-    is_closing(self);
+    close_continue(self);
 }

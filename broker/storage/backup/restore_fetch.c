@@ -56,7 +56,7 @@ static int pack_compare(const void *one, const void *other) {
     return (a->number > b->number) - (a->number < b->number);
 }
 
-static void needed_collect(struct backup_restore *self) {
+static void needed_packs_collect(struct backup_restore *self) {
     const struct backup_manifest *manifest = &self->manifest;
     for (size_t i = 0; i < manifest->ledger_count; i++) {
         for (size_t k = 0; k < manifest->ledgers[i].piece_count; k++) {
@@ -75,7 +75,8 @@ static void needed_collect(struct backup_restore *self) {
     self->needed.size = distinct * sizeof(*all);
 }
 
-static bool is_whole(const struct backup_restore *self, const struct backup_ledger *ledger) {
+static bool is_ledger_complete(const struct backup_restore *self,
+                               const struct backup_ledger *ledger) {
     for (size_t i = 0; i < ledger->piece_count; i++) {
         const struct needed_pack wanted = {.number = ledger->pieces[i].pack};
         const struct needed_pack *pack =
@@ -88,9 +89,9 @@ static bool is_whole(const struct backup_restore *self, const struct backup_ledg
 
 // Fails the fetch if ledgers lack entries, unless `accepts_missing` is set. `why` describes the
 // first unusable pack.
-static void packs_judge(struct backup_restore *self) {
+static void missing_packs_check(struct backup_restore *self) {
     for (size_t i = 0; i < self->manifest.ledger_count; i++)
-        self->incomplete_ledgers += !is_whole(self, &self->manifest.ledgers[i]);
+        self->incomplete_ledgers += !is_ledger_complete(self, &self->manifest.ledgers[i]);
     if (!self->incomplete_ledgers || self->accepts_missing) return fetch_end(self, RT_OK, NULL);
     struct rt_why why;
     rt_why_write(&why,
@@ -100,7 +101,7 @@ static void packs_judge(struct backup_restore *self) {
     fetch_end(self, RT_ENOTFOUND, &why);
 }
 
-static void pack_next(struct backup_restore *self);
+static void next_pack_probe(struct backup_restore *self);
 
 static void on_probed(struct object_get *get, rt_err err) {
     struct backup_restore *self = rt_container_of(get, struct backup_restore, probe);
@@ -114,12 +115,12 @@ static void on_probed(struct object_get *get, rt_err err) {
                      err == RT_EUNSUPPORTED
                          ? "in an archive; have the store restore all archived packs"
                          : "missing or cut short; put it back");
-    pack_next(self);
+    next_pack_probe(self);
 }
 
 // Probes the next needed pack that the listing does not show as usable, by reading it. A listing
 // may omit a pack, or still report it as archived after the store has restored it.
-static void pack_next(struct backup_restore *self) {
+static void next_pack_probe(struct backup_restore *self) {
     const struct backup_listing *listed = &self->listing;
     const struct needed_pack *all = (const void *)self->needed.data;
     for (; self->probed < self->needed.size / sizeof(*all); self->probed++) {
@@ -135,15 +136,15 @@ static void pack_next(struct backup_restore *self) {
                                           .done = on_probed};
         return object_get(self->place.store, &self->probe);
     }
-    packs_judge(self);
+    missing_packs_check(self);
 }
 
 static void on_packs(struct backup_listing *packs, rt_err err) {
     struct backup_restore *self = rt_container_of(packs, struct backup_restore, listing);
     if (err) return fetch_end(self, err, &packs->list.why);
     self->why.text[0] = '\0';
-    needed_collect(self);
-    pack_next(self);
+    needed_packs_collect(self);
+    next_pack_probe(self);
 }
 
 // MANIFEST AND SNAPSHOT
@@ -168,7 +169,8 @@ static void on_snapshot(struct backup_load *load, rt_err err) {
 static void on_manifest(struct backup_load *load, rt_err err) {
     struct backup_restore *self = rt_container_of(load, struct backup_restore, load);
     if (err) return fetch_end(self, err, &load->get.why);
-    err = backup_manifest_take(load, &self->chosen, &self->arena, &self->manifest, &self->why);
+    err = backup_manifest_decode_checked(load, &self->chosen, &self->arena, &self->manifest,
+                                         &self->why);
     if (err) return fetch_end(self, err, NULL);
     if (!backup_manifest_unlock(&self->manifest, &self->key, &self->arena))
         return fetch_end(self, RT_EACCESS,
@@ -229,7 +231,7 @@ static rt_err backup_choose(struct backup_restore *self, const struct backup_lis
     return RT_OK;
 }
 
-static const char *instance_make(struct backup_restore *self) {
+static const char *instance_id_generate(struct backup_restore *self) {
     uint32_t words[4];
     rt_machine_entropy(rt_loop_machine(self->loop), words, sizeof(words));
     return rt_arena_print(
@@ -245,7 +247,7 @@ static void on_manifests(struct backup_listing *all, rt_err err) {
     self->restored = (struct backup_restored){
         .from = self->from,
         .instance = self->chosen.instance,
-        .new_instance = instance_make(self),
+        .new_instance = instance_id_generate(self),
         .problem = "",
         .backup = self->chosen.number,
         .restored_ms = rt_machine_wall_ns(rt_loop_machine(self->loop)) / RT_NS_PER_MS};

@@ -51,8 +51,8 @@ static rt_err node_add(struct tree *self, struct rt_bytes path, struct rt_bytes 
     return self->sink->add(self->sink, path, data, stat, acl, self->why);
 }
 
-static rt_err node_make(struct tree *self, const char *parent, const char *rest,
-                        struct rt_bytes data, int32_t creates) {
+static rt_err new_node_add(struct tree *self, const char *parent, const char *rest,
+                           struct rt_bytes data, int32_t creates) {
     const int64_t zxid = (int64_t)self->manifest->zxid;
     const int64_t now_ms = (int64_t)self->restore->restored.restored_ms;
     const struct proto_zk_stored_stat stat = {.czxid = zxid,
@@ -135,8 +135,8 @@ static void gap_mark(struct rt_arena *arena, struct proto_ml_ledger *copy) {
 }
 
 // Returns false if the page is missing or damaged.
-static bool page_take(struct tree *self, const char *path, const struct broker_page *page,
-                      struct proto_ml_ledger *copies) {
+static bool page_rows_copy(struct tree *self, const char *path, const struct broker_page *page,
+                           struct proto_ml_ledger *copies) {
     const struct kept_page wanted = {.path = rt_bytes_of(path)};
     const struct kept_page *kept =
         self->pages.size ? bsearch(&wanted, self->pages.data, self->pages.size / sizeof(wanted),
@@ -162,7 +162,7 @@ static rt_err pages_flatten(struct tree *self, struct rt_bytes topic,
     for (size_t i = 0; i < directory->count; i++) {
         const struct broker_page *page = &directory->pages[i];
         const char *path = page_path(self, topic, BROKER_PAGE_ROWS, page->id);
-        bool is_lost = !page_take(self, path, page, all + at);
+        bool is_lost = !page_rows_copy(self, path, page, all + at);
         if (is_lost && !self->restore->accepts_missing)
             return rt_why_set(self->why, RT_ECORRUPT, "the page %s is missing or damaged", path);
         if (is_lost)
@@ -199,8 +199,8 @@ static rt_err size_check(struct tree *self, struct rt_bytes path, size_t size) {
                       size, (int)path.size, (const char *)path.data);
 }
 
-static rt_err pages_remake(struct tree *self, const struct backup_record *node,
-                           struct broker_log_record *record) {
+static rt_err pages_rebuild(struct tree *self, const struct backup_record *node,
+                            struct broker_log_record *record) {
     struct broker_built_record built;
     rt_err err = pages_flatten(self, node->path, record);
     if (err) return err;
@@ -210,7 +210,7 @@ static rt_err pages_remake(struct tree *self, const struct backup_record *node,
          !err && page < built.pages + built.count; page++) {
         const char *path = page_path(self, node->path, page->kind, page->id);
         err = size_check(self, rt_bytes_of(path), page->stored.size);
-        if (!err) err = node_make(self, path, "", page->stored, 0);
+        if (!err) err = new_node_add(self, path, "", page->stored, 0);
     }
     record->info = built.record.info;
     record->directory = built.record.directory;
@@ -221,8 +221,8 @@ static rt_err pages_remake(struct tree *self, const struct backup_record *node,
 
 // Rewrites a topic's record for the restore. A record that cannot be decoded stays as it is, and
 // its topic reports the damage when it is loaded.
-static rt_err topic_change(struct tree *self, const struct backup_record *node,
-                           struct rt_bytes *changed) {
+static rt_err topic_record_rewrite(struct tree *self, const struct backup_record *node,
+                                   struct rt_bytes *changed) {
     struct broker_log_record record;
     struct proto_ml_info *info = &record.info;
     if (broker_record_decode(node->data, &self->arena, &record)) {
@@ -232,7 +232,7 @@ static rt_err topic_change(struct tree *self, const struct backup_record *node,
     }
     offloads_drop(self, info);
     backup_jump_topic(node->path, info, self->seconds, &self->arena);
-    rt_err err = record.directory.count ? pages_remake(self, node, &record) : RT_OK;
+    rt_err err = record.directory.count ? pages_rebuild(self, node, &record) : RT_OK;
     broker_record_encode(&record, &(struct broker_record_codec){0}, &self->data);
     if (self->data.size > size_max_at(self, node->path))
         broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_ZSTD},
@@ -243,7 +243,7 @@ static rt_err topic_change(struct tree *self, const struct backup_record *node,
 
 // THE NODES OF THE SNAPSHOT
 
-static rt_err node_take(struct tree *self, const struct backup_record *record) {
+static rt_err node_restore(struct tree *self, const struct backup_record *record) {
     const struct proto_zk_stat *seen = &record->stat;
     if (record->kind != BACKUP_RECORD_NODE || is_below(record->path, self->manifest->ledgers_root))
         return RT_OK;
@@ -275,13 +275,14 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
         .aversion = seen->aversion,
         .creates = (int32_t)(((uint32_t)seen->cversion + (uint32_t)seen->children) / 2)};
     struct rt_bytes data = record->data;
-    rt_err err = broker_record_is_topic(record->path) ? topic_change(self, record, &data) : RT_OK;
+    rt_err err =
+        broker_record_is_topic(record->path) ? topic_record_rewrite(self, record, &data) : RT_OK;
     if (err) return err;
     return node_add(self, record->path, data, &stat, &record->acl);
 }
 
-static rt_err ledger_make(struct tree *self, const struct backup_ledger *ledger,
-                          struct proto_ledger_metadata metadata) {
+static rt_err ledger_node_add(struct tree *self, const struct backup_ledger *ledger,
+                              struct proto_ledger_metadata metadata) {
     struct backup_restored *restored = &self->restore->restored;
     struct ledger_preference preference = {metadata.write_quorum, metadata.ack_quorum};
     char path[PROTO_LEDGER_PATH_SIZE];
@@ -296,21 +297,21 @@ static rt_err ledger_make(struct tree *self, const struct backup_ledger *ledger,
     self->is_settled[ledger - self->manifest->ledgers] = true;
     restored->ledgers++;
     restored->bytes += (uint64_t)ledger->length;
-    return node_make(self, self->manifest->ledgers_root, path, rt_buf_bytes(&self->data), 0);
+    return new_node_add(self, self->manifest->ledgers_root, path, rt_buf_bytes(&self->data), 0);
 }
 
-static rt_err ledger_take(struct tree *self, const struct backup_record *record) {
+static rt_err ledger_restore(struct tree *self, const struct backup_record *record) {
     struct proto_ledger_metadata metadata;
     if (record->kind != BACKUP_RECORD_LEDGER) return RT_OK;
     const struct backup_ledger *ledger = backup_manifest_find(self->manifest, record->ledger);
     if (!ledger || self->is_settled[ledger - self->manifest->ledgers]) return RT_OK;
     rt_err err = proto_ledger_metadata_decode(record->data, &self->arena, &metadata, self->why);
     if (err) return rt_why_prefix(self->why, err, "ledger %" PRId64, ledger->id);
-    return ledger_make(self, ledger, metadata);
+    return ledger_node_add(self, ledger, metadata);
 }
 
-static rt_err records_take(struct tree *self,
-                           rt_err (*take)(struct tree *self, const struct backup_record *record)) {
+static rt_err records_visit(struct tree *self,
+                            rt_err (*take)(struct tree *self, const struct backup_record *record)) {
     struct backup_snapshot_reader reader;
     struct backup_record record;
     rt_err taken = RT_OK;
@@ -330,19 +331,20 @@ static rt_err records_take(struct tree *self,
 
 // Creates metadata for the ledgers that were only in tiered storage, since the snapshot has none
 // for them.
-static rt_err offloaded_ledgers_make(struct tree *self) {
+static rt_err offloaded_ledgers_add(struct tree *self) {
     const struct proto_ledger_metadata metadata = {.has_ctime = true,
                                                    .ctime_ms = (int64_t)self->manifest->cut_ms};
     rt_err err = RT_OK;
     for (size_t i = 0; !err && i < self->manifest->ledger_count; i++) {
-        if (!self->is_settled[i]) err = ledger_make(self, &self->manifest->ledgers[i], metadata);
+        if (!self->is_settled[i])
+            err = ledger_node_add(self, &self->manifest->ledgers[i], metadata);
         rt_arena_clear(&self->arena);
         rt_buf_clear(&self->data);
     }
     return err;
 }
 
-static rt_err counter_make(struct tree *self) {
+static rt_err ledger_counter_add(struct tree *self) {
     const struct backup_manifest *manifest = self->manifest;
     const struct rt_bytes none = {0};
     uint64_t next = manifest->next_ledger;
@@ -352,36 +354,36 @@ static rt_err counter_make(struct tree *self) {
     self->restore->restored.ledgers_below = next;
     const struct backup_counter counter =
         backup_counter_of(backup_jump_ledger(next, self->seconds), &self->arena);
-    return node_make(self, manifest->ledgers_root, counter.path, none, counter.creates);
+    return new_node_add(self, manifest->ledgers_root, counter.path, none, counter.creates);
 }
 
-static rt_err recovery_make(struct tree *self) {
+static rt_err recovery_node_add(struct tree *self) {
     const struct backup_restored *restored = &self->restore->restored;
     const struct broker_recovery recovery =
         backup_jump_recovery(self->earlier, self->seconds, (int64_t)restored->restored_ms,
                              (int64_t)restored->ledgers_below);
     rt_buf_clear(&self->data);
     broker_recovery_encode(recovery, &self->data);
-    return node_make(self, BROKER_RECOVERY_PATH, "", rt_buf_bytes(&self->data), 0);
+    return new_node_add(self, BROKER_RECOVERY_PATH, "", rt_buf_bytes(&self->data), 0);
 }
 
-static rt_err cluster_make(struct tree *self) {
+static rt_err cluster_nodes_add(struct tree *self) {
     struct backup_restored *restored = &self->restore->restored;
     const char *root = self->manifest->ledgers_root;
     proto_layout_encode(&self->data);
-    rt_err err = node_make(self, root, "/LAYOUT", rt_buf_bytes(&self->data), 0);
-    if (!err) err = node_make(self, root, "/available/readonly", RT_BYTES(NULL, 0), 0);
-    if (!err) err = node_make(self, root, "/INSTANCEID", rt_bytes_of(restored->new_instance), 0);
-    if (!err) err = counter_make(self);
-    if (!err) err = recovery_make(self);
+    rt_err err = new_node_add(self, root, "/LAYOUT", rt_buf_bytes(&self->data), 0);
+    if (!err) err = new_node_add(self, root, "/available/readonly", RT_BYTES(NULL, 0), 0);
+    if (!err) err = new_node_add(self, root, "/INSTANCEID", rt_bytes_of(restored->new_instance), 0);
+    if (!err) err = ledger_counter_add(self);
+    if (!err) err = recovery_node_add(self);
     struct rt_bytes custody = offload_custody_of_restored(
         self->custody, rt_bytes_of(restored->instance), restored->restored_ms, &self->arena);
-    if (!err) err = node_make(self, OFFLOAD_CUSTODY_PATH, "", custody, 0);
+    if (!err) err = new_node_add(self, OFFLOAD_CUSTODY_PATH, "", custody, 0);
     // At least 1, since a broker has to delete the hold even if there are no ledgers.
     restored->ledgers_left = restored->ledgers ? restored->ledgers : 1;
     rt_buf_clear(&self->data);
     backup_restored_encode(restored, &self->data);
-    return err ? err : node_make(self, BACKUP_RESTORED_PATH, "", rt_buf_bytes(&self->data), 0);
+    return err ? err : new_node_add(self, BACKUP_RESTORED_PATH, "", rt_buf_bytes(&self->data), 0);
 }
 
 rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_sink *sink,
@@ -396,10 +398,10 @@ rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_si
         rt_arena_zero(&restore->arena, restore->manifest.ledger_count + 1, sizeof(bool));
     restored->ledgers = restored->bytes = 0;
     rt_buf_clear(&restore->losses);
-    rt_err err = records_take(&self, node_take);
-    if (!err) err = records_take(&self, ledger_take);
-    if (!err) err = offloaded_ledgers_make(&self);
-    if (!err) err = cluster_make(&self);
+    rt_err err = records_visit(&self, node_restore);
+    if (!err) err = records_visit(&self, ledger_restore);
+    if (!err) err = offloaded_ledgers_add(&self);
+    if (!err) err = cluster_nodes_add(&self);
     rt_buf_fini(&self.data);
     rt_buf_fini(&self.pages);
     rt_arena_fini(&self.page_arena);

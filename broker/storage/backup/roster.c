@@ -30,7 +30,7 @@ struct consulting {
     struct object_get get;
 };
 
-static void consulting_end(struct consulting *self, rt_err err, const struct rt_why *why) {
+static void roster_read_end(struct consulting *self, rt_err err, const struct rt_why *why) {
     struct backup_listing *listing = self->listing;
     void (*done)(struct backup_listing *, rt_err) = self->done;
     if (err) listing->list.why = *why;
@@ -62,9 +62,9 @@ static bool is_listed(const struct backup_listing *listing, const char *key) {
     return false;
 }
 
-static void line_next(struct consulting *self);
+static void next_line_probe(struct consulting *self);
 
-static void on_asked(struct object_get *get, rt_err err) {
+static void on_object_probed(struct object_get *get, rt_err err) {
     struct consulting *self = rt_container_of(get, struct consulting, get);
     const struct object_entry entry = {
         .key = get->key, .size = get->object_size, .is_archived = err == RT_EUNSUPPORTED};
@@ -72,11 +72,11 @@ static void on_asked(struct object_get *get, rt_err err) {
     if (!err || entry.is_archived)
         self->take(self->listing, &entry);
     else if (err != RT_ENOTFOUND)
-        return consulting_end(self, err, &get->why);
-    line_next(self);
+        return roster_read_end(self, err, &get->why);
+    next_line_probe(self);
 }
 
-static void line_next(struct consulting *self) {
+static void next_line_probe(struct consulting *self) {
     struct backup_listing *listing = self->listing;
     while (self->lines.size) {
         const struct rt_bytes line = proto_text_take(&self->lines, '\n');
@@ -88,18 +88,18 @@ static void line_next(struct consulting *self) {
                                          folder_of(listing->kind), listing->instance,
                                          (int)line.size, (const char *)line.data);
         if (is_listed(listing, key)) continue;
-        self->get = (struct object_get){.key = key, .done = on_asked};
+        self->get = (struct object_get){.key = key, .done = on_object_probed};
         return object_get(listing->place->store, &self->get);
     }
-    consulting_end(self, RT_OK, NULL);
+    roster_read_end(self, RT_OK, NULL);
 }
 
 static void on_loaded(struct backup_load *load, rt_err err) {
     struct consulting *self = rt_container_of(load, struct consulting, load);
     if (err && err != RT_ENOTFOUND && err != RT_EUNSUPPORTED)
-        return consulting_end(self, err, &load->get.why);
+        return roster_read_end(self, err, &load->get.why);
     self->lines = rt_buf_bytes(&load->bytes);
-    line_next(self);
+    next_line_probe(self);
 }
 
 static void generation_find(struct consulting *self);
@@ -112,7 +112,7 @@ static void on_probed(struct object_get *get, rt_err err) {
     else if (err == RT_ENOTFOUND)
         self->missing = self->probed;
     else
-        return consulting_end(self, err, &get->why);
+        return roster_read_end(self, err, &get->why);
     generation_find(self);
 }
 

@@ -118,7 +118,7 @@ void backup_snapshot_begin(struct backup_snapshot_writer *writer, const struct b
     rt_write_u8(&w, VERSION);
     rt_write_bytes(&w, RT_BYTES(salt, BACKUP_SALT_SIZE));
     rt_write_bytes(&w, RT_BYTES(check, CHECK_SIZE));
-    backup_sum_append(&writer->out, 0);
+    backup_checksum_append(&writer->out, 0);
 }
 
 static void chunk_write(struct backup_snapshot_writer *writer, bool is_last) {
@@ -151,7 +151,7 @@ void backup_snapshot_writer_fini(struct backup_snapshot_writer *writer) {
 
 // READING
 
-static rt_err damaged(struct rt_why *why) {
+static rt_err damage_error(struct rt_why *why) {
     return rt_why_set(why, RT_ECORRUPT, "the snapshot of the metadata is damaged");
 }
 
@@ -162,14 +162,15 @@ rt_err backup_snapshot_open(struct backup_snapshot_reader *reader, struct rt_byt
     *reader = (struct backup_snapshot_reader){.chunks = rt_reader_over(bytes)};
     reader->records = rt_reader_over(RT_BYTES(NULL, 0));
     struct rt_bytes header = rt_read_bytes(&reader->chunks, HEADER_SIZE);
-    if (!rt_bytes_starts_with(header, MAGIC) || !backup_sum_take(&header)) return damaged(why);
+    if (!rt_bytes_starts_with(header, MAGIC) || !backup_checksum_strip(&header))
+        return damage_error(why);
     struct rt_reader r = rt_reader_over(rt_bytes_skip(header, MAGIC.size));
     if (rt_read_u8(&r) > VERSION)
         return rt_why_set(why, RT_EUNSUPPORTED, "the snapshot's format needs a later release");
     keys_derive(key, rt_read_bytes(&r, BACKUP_SALT_SIZE), instance, id, check, &reader->seal);
     if (!rt_bytes_equal(rt_read_rest(&r), RT_BYTES(check, CHECK_SIZE)))
         return rt_why_set(why, RT_EACCESS, "the backup was made with another key");
-    return rt_reader_left(&reader->chunks) ? RT_OK : damaged(why);
+    return rt_reader_left(&reader->chunks) ? RT_OK : damage_error(why);
 }
 
 static rt_err chunk_read(struct backup_snapshot_reader *reader) {
@@ -177,7 +178,8 @@ static rt_err chunk_read(struct backup_snapshot_reader *reader) {
     nonce_set(&reader->seal, reader->number++, !rt_reader_left(&reader->chunks));
     rt_buf_clear(&reader->packed);
     rt_err err = rt_unseal(&reader->seal, sealed, &reader->packed);
-    if (!err) err = backup_expand(rt_buf_bytes(&reader->packed), CHUNK_BYTES_MAX, &reader->chunk);
+    if (!err)
+        err = backup_decompress(rt_buf_bytes(&reader->packed), CHUNK_BYTES_MAX, &reader->chunk);
     if (!err) reader->records = rt_reader_over(rt_buf_bytes(&reader->chunk));
     return err;
 }
@@ -186,10 +188,10 @@ rt_err backup_snapshot_next(struct backup_snapshot_reader *reader, struct backup
                             struct rt_why *why) {
     while (!rt_reader_left(&reader->records)) {
         if (!rt_reader_left(&reader->chunks)) return RT_ENOTFOUND;
-        if (chunk_read(reader)) return damaged(why);
+        if (chunk_read(reader)) return damage_error(why);
     }
     rt_arena_clear(&reader->arena);
-    return backup_record_read(&reader->records, &reader->arena, record) ? RT_OK : damaged(why);
+    return backup_record_read(&reader->records, &reader->arena, record) ? RT_OK : damage_error(why);
 }
 
 void backup_snapshot_reader_fini(struct backup_snapshot_reader *reader) {

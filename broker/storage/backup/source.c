@@ -67,7 +67,7 @@ static void end_if_idle(struct backup_source *self) {
 
 // ANSWERS
 
-static void answer_run(struct rt_task *task) {
+static void on_answer_due(struct rt_task *task) {
     struct source_read *read = rt_container_of(task, struct source_read, task);
     struct backup_source *self = read->source;
     ledger_archive_answer(read->range);
@@ -77,12 +77,12 @@ static void answer_run(struct rt_task *task) {
 }
 
 static void answer_later(struct source_read *read) {
-    rt_task_init(&read->task, answer_run, "backup.read");
+    rt_task_init(&read->task, on_answer_due, "backup.read");
     rt_defer(read->source->loop, &read->task);
 }
 
 // The entries are copied, so that a small one does not keep its piece in memory.
-static void entries_take(const struct source_piece *piece, struct ledger_read *range) {
+static void entries_deliver(const struct source_piece *piece, struct ledger_read *range) {
     struct rt_loop *loop = piece->source->loop;
     struct backup_piece_reader reader = piece->reader;
     struct rt_bytes payload;
@@ -106,7 +106,7 @@ static void entries_take(const struct source_piece *piece, struct ledger_read *r
 static void readers_answer(struct source_piece *piece) {
     for (struct rt_list *node; (node = rt_list_pop_front(&piece->readers));) {
         struct source_read *read = rt_container_of(node, struct source_read, link);
-        if (piece->is_cached) entries_take(piece, read->range);
+        if (piece->is_cached) entries_deliver(piece, read->range);
         answer_later(read);
     }
 }
@@ -167,7 +167,7 @@ static rt_err piece_open(struct source_piece *piece) {
 
 static void gets_start(struct backup_source *self);
 
-static void on_got(struct object_get *get, rt_err err) {
+static void on_piece_fetched(struct object_get *get, rt_err err) {
     struct source_piece *piece = rt_container_of(get, struct source_piece, get);
     struct backup_source *self = piece->source;
     self->gets--;
@@ -222,15 +222,17 @@ static void gets_start(struct backup_source *self) {
         struct source_piece *piece = rt_container_of(node, struct source_piece, link);
         const char *key = backup_object_key(&self->place, BACKUP_PACKS, self->restored.instance,
                                             piece->where.pack, &piece->arena);
-        piece->get = (struct object_get){
-            .key = key, .offset = piece->where.offset, .size = piece->where.size, .done = on_got};
+        piece->get = (struct object_get){.key = key,
+                                         .offset = piece->where.offset,
+                                         .size = piece->where.size,
+                                         .done = on_piece_fetched};
         self->gets++;
         object_get(self->place.store, &piece->get);
     }
 }
 
-static struct source_piece *piece_need(struct backup_source *self, int64_t ledger,
-                                       struct backup_piece where) {
+static struct source_piece *piece_find_or_queue(struct backup_source *self, int64_t ledger,
+                                                struct backup_piece where) {
     const struct piece_key key = {ledger, where.first_entry};
     struct source_piece *piece;
     HASH_FIND(hh, self->pieces, &key, sizeof(key), piece);
@@ -256,7 +258,7 @@ static void source_read(struct ledger_archive *archive, struct ledger_read *rang
         problem_log(self);
         return answer_later(read);
     }
-    struct source_piece *piece = piece_need(self, ledger, where);
+    struct source_piece *piece = piece_find_or_queue(self, ledger, where);
     piece->is_sealed = backup_note_key(note, &piece->ledger_key);
     rt_list_push_back(&piece->readers, &read->link);
     if (!piece->is_cached) return gets_start(self);

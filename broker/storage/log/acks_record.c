@@ -4,13 +4,13 @@ enum { WORD_BITS = 64 };
 
 // SAVING
 
-// Iterates over runs of consecutive acknowledged entries. run_next returns false after the last
-// one.
+// Iterates over runs of consecutive acknowledged entries. acked_range_next returns false after the
+// last one.
 struct run {
     uint64_t first, last;
 };
 
-static bool run_next(const struct broker_acks *acks, struct run *run) {
+static bool acked_range_next(const struct broker_acks *acks, struct run *run) {
     run->first = broker_acks_next_acked(acks, run->last + 1);
     if (!run->first) return false;
     run->last = broker_acks_next_open(acks, run->first) - 1;
@@ -21,10 +21,10 @@ static void ranges_save(const struct broker_acks *acks,
                         const struct broker_ledger_list *ledger_list, struct rt_arena *arena,
                         struct proto_ml_acks *record) {
     struct run run = {.last = acks->done};
-    while (run_next(acks, &run)) record->range_count++;
+    while (acked_range_next(acks, &run)) record->range_count++;
     struct proto_ml_range *ranges = rt_arena_zero(arena, record->range_count, sizeof(*ranges));
     record->ranges = ranges;
-    for (run.last = acks->done; run_next(acks, &run); ranges++) {
+    for (run.last = acks->done; acked_range_next(acks, &run); ranges++) {
         struct proto_ml_position first = broker_position_of(ledger_list, run.first);
         ranges->after = (struct proto_ml_position){first.ledger, first.entry - 1};
         ranges->last = broker_position_of(ledger_list, run.last);
@@ -148,8 +148,8 @@ struct proto_ml_position broker_acks_newest(const struct proto_ml_acks *record) 
     return newest;
 }
 
-bool broker_acks_names_unknown(const struct broker_ledger_list *ledger_list,
-                               const struct proto_ml_acks *record) {
+bool broker_acks_has_unknown_ledger(const struct broker_ledger_list *ledger_list,
+                                    const struct proto_ml_acks *record) {
     int64_t last = ledger_list->count
                        ? broker_ledger_list_at(ledger_list, ledger_list->count - 1)->ledger
                        : -1;

@@ -28,7 +28,7 @@ void broker_acks_load(struct broker_acks *acks, const struct broker_ledger_list 
 struct proto_ml_position broker_acks_newest(const struct proto_ml_acks *record);
 // Whether the record acknowledges entries in ledgers that are newer than all ledgers in
 // `ledger_list`.
-bool broker_acks_names_unknown(const struct broker_ledger_list *ledger_list,
-                               const struct proto_ml_acks *record);
+bool broker_acks_has_unknown_ledger(const struct broker_ledger_list *ledger_list,
+                                    const struct proto_ml_acks *record);
 
 #endif

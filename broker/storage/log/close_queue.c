@@ -19,7 +19,7 @@ bool managed_close_queue_has_waiting(const struct managed_close_queue *queue,
     return queue && !rt_list_is_empty(&queue->lines[kind].waiting);
 }
 
-static bool has_room(const struct managed_close_queue *queue, enum managed_close_kind kind) {
+static bool has_capacity(const struct managed_close_queue *queue, enum managed_close_kind kind) {
     unsigned max = queue->admitted_max;
     bool cursors_wait = managed_close_queue_has_waiting(queue, MANAGED_CLOSE_CURSOR);
     if (kind == MANAGED_CLOSE_LEDGER && cursors_wait) max = (max + LEDGER_SHARE - 1) / LEDGER_SHARE;
@@ -38,7 +38,7 @@ bool managed_close_queue_enter(struct managed_close_queue *queue,
     if (ticket->state != MANAGED_TICKET_UNUSED) return ticket->state == MANAGED_TICKET_ADMITTED;
     struct managed_close_line *line = &queue->lines[kind];
     ticket->kind = kind;
-    if (rt_list_is_empty(&line->waiting) && has_room(queue, kind)) {
+    if (rt_list_is_empty(&line->waiting) && has_capacity(queue, kind)) {
         admit(queue, ticket);
         return true;
     }
@@ -52,7 +52,7 @@ bool managed_close_queue_enter(struct managed_close_queue *queue,
 static bool next_admit(struct managed_close_queue *queue) {
     for (unsigned kind = 0; kind < MANAGED_CLOSE_KINDS; kind++) {
         struct managed_close_line *line = &queue->lines[kind];
-        if (rt_list_is_empty(&line->waiting) || !has_room(queue, kind)) continue;
+        if (rt_list_is_empty(&line->waiting) || !has_capacity(queue, kind)) continue;
         struct managed_close_ticket *ticket =
             rt_container_of(rt_list_pop_front(&line->waiting), struct managed_close_ticket, link);
         admit(queue, ticket);

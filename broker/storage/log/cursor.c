@@ -166,7 +166,7 @@ static void on_record_deleted(struct meta_record_op *op, rt_err err) {
     ledger_delete(self->ledger->context->ledgers, &self->deletion, self->stored, on_ledger_deleted);
 }
 
-static int64_t ledger_named(struct rt_bytes data, struct rt_arena *arena) {
+static int64_t cursor_ledger_of(struct rt_bytes data, struct rt_arena *arena) {
     struct rt_bytes record;
     struct proto_ml_cursor cursor;
     enum proto_ml_compression compression;
@@ -180,7 +180,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     struct purge *self = rt_container_of(op, struct purge, record);
     if (err == RT_ENOTFOUND) return purge_next(self);
     if (err) return purge_end(self, err);
-    self->stored = ledger_named(op->data, &self->arena);
+    self->stored = cursor_ledger_of(op->data, &self->arena);
     const struct meta_record_arguments deletion = {META_RECORD_DELETE, rt_buf_bytes(&self->path),
                                                    .version = op->version,
                                                    .made_zxid = op->made_zxid};

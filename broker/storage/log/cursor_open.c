@@ -23,7 +23,7 @@ void managed_cursor_free(struct managed_cursor *cursor) {
     rt_free(cursor);
 }
 
-static void opened(struct managed_cursor *cursor, rt_err err) {
+static void open_complete(struct managed_cursor *cursor, rt_err err) {
     struct managed_cursor_open *open = cursor->opening;
     cursor->opening = NULL;
     open->cursor = err ? NULL : cursor;
@@ -54,7 +54,7 @@ static void on_ownership_taken(struct meta_record_op *op, rt_err err) {
             cursor->path, (long long)cursor->stored, rt_err_name(work->lost),
             (long long)work->found.mark_delete.ledger, (long long)work->found.mark_delete.entry);
     cursor->version = op->version;
-    opened(cursor, err);
+    open_complete(cursor, err);
 }
 
 static void ownership_take(struct managed_cursor *cursor) {
@@ -79,16 +79,16 @@ static void on_topic_record(struct meta_record_op *op, rt_err err) {
         err = RT_ELOCKED;
         managed_topic_lost(ledger, err);
     }
-    opened(cursor, err);
+    open_complete(cursor, err);
 }
 
-static void load(struct managed_cursor *cursor, const struct proto_ml_acks *acks) {
+static void acks_load(struct managed_cursor *cursor, const struct proto_ml_acks *acks) {
     struct cursor_work *work = managed_cursor_work(cursor);
     work->state = *acks;
     // Bookies report the newest entries of an open ledger late, but an acknowledged entry must
     // exist.
     if (cursor->ledger->shadow) managed_shadow_learn(cursor->ledger, broker_acks_newest(acks));
-    if (!broker_acks_names_unknown(&cursor->ledger->ledger_list, acks))
+    if (!broker_acks_has_unknown_ledger(&cursor->ledger->ledger_list, acks))
         return ownership_take(cursor);
     meta_record_read(cursor->context->records, &work->record, rt_bytes_of(cursor->ledger->path),
                      &cursor->arena, NULL, on_topic_record);
@@ -106,7 +106,7 @@ static void load_record(struct managed_cursor *cursor) {
                                  .batches = record->batches,
                                  .batch_count = record->batch_count};
     if (!record->has_mark_delete_ledger) acks.mark_delete = (struct proto_ml_position){-1, -1};
-    load(cursor, &acks);
+    acks_load(cursor, &acks);
 }
 
 // LOST CURSOR LEDGERS. The record also has a position, but an old one: everything acknowledged
@@ -148,7 +148,7 @@ static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     uint64_t now_ns = rt_loop_now(cursor->context->loop);
     if (err == RT_ENOTFOUND) return load_recorded_position(cursor, err);
     if (err || !bookies_are_unregistered(cursor->context, op->metadata))
-        return opened(cursor, work->err);
+        return open_complete(cursor, work->err);
     if (!work->away_ns) work->away_ns = now_ns;
     if (now_ns - work->away_ns >= AWAY_MS * RT_NS_PER_MS)
         return load_recorded_position(cursor, work->err);
@@ -160,7 +160,8 @@ static void ledger_failed(struct managed_cursor *cursor, rt_err err) {
     const struct managed_context *context = cursor->context;
     if (err == RT_ENOTFOUND || cursor->ledger->options.forces_recovery)
         return load_recorded_position(cursor, err);
-    if (!context->store || !context->registry || err == RT_EACCESS) return opened(cursor, err);
+    if (!context->store || !context->registry || err == RT_EACCESS)
+        return open_complete(cursor, err);
     work->err = err;
     ledger_store_read(context->store, &work->look, cursor->stored, &cursor->arena, NULL,
                       on_metadata_read);
@@ -182,11 +183,11 @@ static void on_read(struct ledger_read *read, rt_err err) {
     cursor->own_ledger = NULL;
     if (err == RT_ECORRUPT) err = RT_ENOTFOUND;  // no replica has the entry undamaged
     if (err) return ledger_failed(cursor, err);
-    if (!damage) return load(cursor, &acks);
+    if (!damage) return acks_load(cursor, &acks);
     if (cursor->ledger->options.forces_recovery) return load_recorded_position(cursor, damage);
     rt_why_write(&cursor->opening->why, "cannot decode its state in ledger %lld",
                  (long long)cursor->stored);
-    opened(cursor, RT_ECORRUPT);
+    open_complete(cursor, RT_ECORRUPT);
 }
 
 static void on_recovered(struct ledger_open *open, rt_err err) {
@@ -227,10 +228,10 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     cursor->version = op->version;
     cursor->made_zxid = op->made_zxid;
     cursor->made_ms = (int64_t)managed_now_ms(cursor->ledger);
-    opened(cursor, err);
+    open_complete(cursor, err);
 }
 
-static void create(struct managed_cursor *cursor) {
+static void cursor_create(struct managed_cursor *cursor) {
     broker_acks_init(&cursor->acks, cursor->options.start);
     cursor->stored = CURSOR_NO_LEDGER;
     if (cursor->options.mark) {
@@ -243,7 +244,7 @@ static void create(struct managed_cursor *cursor) {
                              rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), on_created);
 }
 
-static rt_err record_take(struct managed_cursor *cursor, struct rt_bytes data) {
+static rt_err record_apply(struct managed_cursor *cursor, struct rt_bytes data) {
     struct rt_bytes record;
     struct proto_ml_cursor *found = &managed_cursor_work(cursor)->found;
     rt_err err = broker_record_decompress(data, &cursor->arena, &record, &cursor->compression);
@@ -258,9 +259,9 @@ static rt_err record_take(struct managed_cursor *cursor, struct rt_bytes data) {
 
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
-    if (err == RT_ENOTFOUND && cursor->options.creates) return create(cursor);
-    if (!err) err = record_take(cursor, op->data);
-    if (err) return opened(cursor, err);
+    if (err == RT_ENOTFOUND && cursor->options.creates) return cursor_create(cursor);
+    if (!err) err = record_apply(cursor, op->data);
+    if (err) return open_complete(cursor, err);
     cursor->version = op->version;
     cursor->made_zxid = op->made_zxid;
     cursor->made_ms = op->made_ms;

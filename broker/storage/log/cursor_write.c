@@ -125,7 +125,7 @@ static void close_queue_leave(struct managed_cursor *cursor) {
     managed_close_queue_leave(cursor->context->close_queue, &cursor->close_ticket);
 }
 
-static void maybe_closed(struct managed_cursor *cursor) {
+static void close_if_idle(struct managed_cursor *cursor) {
     if (!cursor->is_closing || cursor->is_writing || cursor->deletions) return;
     close_queue_leave(cursor);
     rt_defer(cursor->context->loop, cursor->closed);
@@ -138,7 +138,7 @@ static void topic_lost(struct managed_cursor *cursor, rt_err err) {
     if (cursor->deletion_err) *cursor->deletion_err = err;
     cursor->is_writing = false;
     flushes_complete(cursor);
-    if (cursor->is_closing) return maybe_closed(cursor);
+    if (cursor->is_closing) return close_if_idle(cursor);
     if (events) events->lost(events, err);  // the callback may close the cursor
 }
 
@@ -173,10 +173,10 @@ static void on_deleted(struct ledger_op *op, rt_err err) {
                     cursor->path, rt_err_name(err));
     rt_free(deletion);
     cursor->deletions--;
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
-static void ledger_forget(struct managed_cursor *cursor, int64_t id) {
+static void ledger_delete_start(struct managed_cursor *cursor, int64_t id) {
     if (id == CURSOR_NO_LEDGER) return;
     struct deletion *deletion = RT_NEW(struct deletion);
     deletion->cursor = cursor;
@@ -191,7 +191,7 @@ static void own_ledger_release(struct managed_cursor *cursor) {
     ledger_free(cursor->own_ledger);
     cursor->own_ledger = NULL;
     cursor->own_ledger_entries = 0;
-    if (!cursor->is_own_ledger_recorded) ledger_forget(cursor, id);
+    if (!cursor->is_own_ledger_recorded) ledger_delete_start(cursor, id);
 }
 
 // WRITING THE RECORD. It names the ledger that has the state, or contains the state itself.
@@ -214,7 +214,7 @@ static void record_failed(struct managed_cursor *cursor, rt_err err) {
     if (!cursor->is_closing) return write_later(cursor);
     cursor->lost = err;
     flushes_complete(cursor);
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
 // The cursor is lost only if another broker has changed or deleted the record.
@@ -223,7 +223,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (err == RT_EAGAIN || err == RT_ENOTFOUND) return topic_lost(cursor, RT_ELOCKED);
     if (err) return record_failed(cursor, err);
     cursor->version = op->version;
-    if (cursor->former != cursor->stored) ledger_forget(cursor, cursor->former);
+    if (cursor->former != cursor->stored) ledger_delete_start(cursor, cursor->former);
     // Only the first write after its creation may name a ledger (origin.h).
     if (cursor->own_ledger && ledger_id(cursor->own_ledger) != cursor->stored)
         own_ledger_release(cursor);
@@ -240,7 +240,7 @@ static void record_write(struct managed_cursor *cursor, int64_t names) {
 
 // Writes the whole state to the record, which then names no ledger. Returns false if it is too
 // large.
-static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *done) {
+static bool state_write_in_record(struct managed_cursor *cursor, meta_record_done_fn *done) {
     cursor->writing = cursor->changes;
     cursor->former = cursor->stored;
     cursor->stored = CURSOR_NO_LEDGER;
@@ -258,9 +258,9 @@ static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *don
 
 // Writes the state to the record if a change is pinned. Returns false if none is, or the state is
 // too large for the record.
-static bool pinned_record(struct managed_cursor *cursor) {
+static bool pinned_state_write(struct managed_cursor *cursor) {
     const uint64_t writing = cursor->writing;
-    if (cursor->pinned > cursor->written && state_record(cursor, on_record)) return true;
+    if (cursor->pinned > cursor->written && state_write_in_record(cursor, on_record)) return true;
     cursor->writing = writing;  // an entry that was just appended lacks later changes
     return false;
 }
@@ -294,7 +294,7 @@ static void on_added(struct ledger_add *add, rt_err err) {
     if (err) return own_ledger_failed(cursor);  // a new ledger may get other bookies
     int64_t id = ledger_id(cursor->own_ledger);
     cursor->own_ledger_entries++;
-    if (pinned_record(cursor)) return;
+    if (pinned_state_write(cursor)) return;
     if (cursor->stored != id || cursor->properties_changed > cursor->written)
         return record_write(cursor, id);
     write_end(cursor);
@@ -324,7 +324,7 @@ static void on_created(struct ledger_open *open, rt_err err) {
         // A pending flush, such as that of a seek, cannot wait for the retry, so the state goes to
         // the record.
         bool is_awaited = !cursor->is_closing && !rt_list_is_empty(&cursor->flushes);
-        if (is_awaited && state_record(cursor, on_record)) return;
+        if (is_awaited && state_write_in_record(cursor, on_record)) return;
         return own_ledger_failed(cursor);
     }
     cursor->own_ledger = open->ledger;
@@ -354,12 +354,12 @@ static void on_record_deleted(struct meta_record_op *op, rt_err err) {
         err = RT_ELOCKED;
         managed_topic_lost(cursor->ledger, err);
     }
-    if (!err) ledger_forget(cursor, cursor->stored);
+    if (!err) ledger_delete_start(cursor, cursor->stored);
     if (cursor->deletion_err) *cursor->deletion_err = err;
     cursor->is_writing = false;
     cursor->lost = err ? err : RT_ENOTFOUND;
     flushes_complete(cursor);  // their changes will never be stored
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
 static void on_final_record(struct meta_record_op *op, rt_err err) {
@@ -370,12 +370,12 @@ static void on_final_record(struct meta_record_op *op, rt_err err) {
         cursor->avoids_record = true;
         return managed_cursor_write_now(cursor);
     }
-    if (!err) ledger_forget(cursor, cursor->former);
+    if (!err) ledger_delete_start(cursor, cursor->former);
     if (!err) own_ledger_release(cursor);
     cursor->written = cursor->writing;
     if (err) cursor->lost = RT_ELOCKED;
     flushes_complete(cursor);
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
 // Partly acknowledged batches and very many gaps stay in a ledger if possible: Pulsar's brokers do
@@ -389,11 +389,11 @@ static void on_own_ledger_closed(struct ledger_op *op, rt_err err) {
     (void)err;  // if closing failed, the next open recovers the ledger
     own_ledger_release(cursor);
     cursor->is_writing = false;
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
 // The final state stays in the cursor's ledger, which is then closed.
-static void final_state_keep(struct managed_cursor *cursor) {
+static void final_state_to_ledger(struct managed_cursor *cursor) {
     if (cursor->changes > cursor->written) {
         if (cursor->own_ledger) return own_ledger_append(cursor);
         return own_ledger_create(cursor);
@@ -402,7 +402,7 @@ static void final_state_keep(struct managed_cursor *cursor) {
         return ledger_close(cursor->own_ledger, &managed_cursor_work(cursor)->close,
                             on_own_ledger_closed);
     cursor->is_writing = false;
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
 static void on_close_admitted(struct managed_close_ticket *ticket) {
@@ -416,7 +416,7 @@ static void final_write(struct managed_cursor *cursor) {
     bool is_there = cursor->changes == cursor->written && cursor->stored == CURSOR_NO_LEDGER;
     if (is_there && !cursor->is_deleting) {
         cursor->is_writing = false;
-        return maybe_closed(cursor);
+        return close_if_idle(cursor);
     }
     if (!managed_close_queue_enter(cursor->context->close_queue, &cursor->close_ticket,
                                    MANAGED_CLOSE_CURSOR, on_close_admitted))
@@ -424,8 +424,8 @@ static void final_write(struct managed_cursor *cursor) {
     if (cursor->is_deleting)
         return managed_cursor_record_change(cursor, META_RECORD_DELETE, on_record_deleted);
     if (cursor->avoids_record || (prefers_ledger(cursor) && !cursor->avoids_ledger))
-        return final_state_keep(cursor);
-    if (!state_record(cursor, on_final_record)) final_state_keep(cursor);
+        return final_state_to_ledger(cursor);
+    if (!state_write_in_record(cursor, on_final_record)) final_state_to_ledger(cursor);
 }
 
 // STARTING A WRITE
@@ -437,7 +437,7 @@ static void write_refuse(struct managed_cursor *cursor) {
             cursor->context->loop,
             rt_container_of(rt_list_pop_front(&cursor->flushes), struct managed_op, link),
             RT_EUNREACHABLE);
-    maybe_closed(cursor);
+    close_if_idle(cursor);
 }
 
 void managed_cursor_write_now(struct managed_cursor *cursor) {
@@ -445,7 +445,7 @@ void managed_cursor_write_now(struct managed_cursor *cursor) {
     cursor->lost = managed_cursor_lost(cursor);  // cursors of a lost topic write nothing
     if (cursor->lost) {
         flushes_complete(cursor);
-        return maybe_closed(cursor);
+        return close_if_idle(cursor);
     }
     rt_timer_cancel(&cursor->write_delay);
     cursor->is_writing = true;
@@ -457,7 +457,7 @@ void managed_cursor_write_now(struct managed_cursor *cursor) {
         cursor->writing = cursor->changes;
         return write_end(cursor);
     }
-    if (pinned_record(cursor)) return;
+    if (pinned_state_write(cursor)) return;
     if (cursor->state_changed <= cursor->written) {
         cursor->writing = cursor->changes;
         return record_write(cursor, cursor->stored);

@@ -92,7 +92,7 @@ static void on_stored(struct meta_record_op *op, rt_err err) {
     intent.intended(intent.owner);
 }
 
-static void on_pages_noted(struct meta_record_op *op, rt_err err) {
+static void on_pages_recorded(struct meta_record_op *op, rt_err err) {
     (void)err;  // RT_EAGAIN: an earlier change has noted them
     rt_free(op);
 }
@@ -100,7 +100,7 @@ static void on_pages_noted(struct meta_record_op *op, rt_err err) {
 // Pages of version 0 were made for a restored topic, perhaps by an attempt that was interrupted. So
 // they are intents only if their folder says that a record has named them. The write is sent before
 // that of the record.
-static void restored_pages_note(const struct managed_ledger *ledger) {
+static void restored_pages_record(const struct managed_ledger *ledger) {
     const struct broker_directory *directory = &ledger->info->directory;
     struct rt_buf ids = {0}, path = {0};
     bool drops = false;
@@ -116,7 +116,7 @@ static void restored_pages_note(const struct managed_ledger *ledger) {
     }
     broker_pages_folder(rt_bytes_of(ledger->name), &path);
     meta_record_write(ledger->context->records, RT_NEW(struct meta_record_op), rt_buf_bytes(&path),
-                      rt_buf_bytes(&ids), 0, on_pages_noted);
+                      rt_buf_bytes(&ids), 0, on_pages_recorded);
     rt_buf_fini(&ids);
     rt_buf_fini(&path);
 }
@@ -148,7 +148,7 @@ void managed_intent_policy_set(struct managed_ledger *ledger, struct rt_bytes po
 }
 
 // Both changes are sent before the write of the record.
-static void pages_policy_note(const struct managed_ledger *ledger) {
+static void pages_policy_record(const struct managed_ledger *ledger) {
     const struct broker_directory *directory = &ledger->info->directory;
     bool drops = false;
     for (size_t i = 0; ledger->intent_policy.size && i < directory->count; i++)
@@ -161,8 +161,8 @@ static void pages_policy_note(const struct managed_ledger *ledger) {
 void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
                           void (*intended)(struct managed_ledger *ledger)) {
     struct rt_buf dropped = {0}, encoded = {0};
-    restored_pages_note(ledger);
-    pages_policy_note(ledger);
+    restored_pages_record(ledger);
+    pages_policy_record(ledger);
     dropped_find(ledger, next, &dropped);
     if (!dropped.size) return intended(ledger);
     assert(!ledger->work->intent);

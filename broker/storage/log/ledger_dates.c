@@ -48,8 +48,8 @@ uint64_t managed_ledger_date(const struct proto_ml_ledger *item) {
     return date_read(property_of(item, CREATED));
 }
 
-void managed_ledger_times_note(struct rt_arena *arena, struct proto_ml_ledger *item,
-                               uint64_t earliest_ms, uint64_t latest_ms) {
+void managed_ledger_times_record(struct rt_arena *arena, struct proto_ml_ledger *item,
+                                 uint64_t earliest_ms, uint64_t latest_ms) {
     if (!earliest_ms || property_of(item, TIMES).size) return;
     size_t count = item->property_count;
     struct proto_ml_property *all = rt_arena_zero(arena, count + 1, sizeof(*all));

@@ -21,10 +21,10 @@ uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id)
 uint64_t managed_ledger_date(const struct proto_ml_ledger *item);  // the same for its record; pure
 
 // Notes the earliest and the latest publish time of a closed ledger in its row. Pure.
-void managed_ledger_times_note(struct rt_arena *arena, struct proto_ml_ledger *item,
-                               uint64_t earliest_ms, uint64_t latest_ms);
-// Reads the publish times that managed_ledger_times_note has stored. Returns false if the row lacks
-// them. Pure.
+void managed_ledger_times_record(struct rt_arena *arena, struct proto_ml_ledger *item,
+                                 uint64_t earliest_ms, uint64_t latest_ms);
+// Reads the publish times that managed_ledger_times_record has stored. Returns false if the row
+// lacks them. Pure.
 bool managed_ledger_times(const struct proto_ml_ledger *item, uint64_t *earliest_ms,
                           uint64_t *latest_ms);
 

@@ -140,8 +140,8 @@ void managed_ledger_open(const struct managed_context *context, struct managed_o
                          managed_open_done_fn *done);
 // Returns a managed ledger that stores nothing, for non-persistent topics. It has no records and no
 // ledgers, is open at once, and nothing may be appended to it.
-struct managed_ledger *managed_ledger_fleeting(const struct managed_context *context,
-                                               const char *name);
+struct managed_ledger *managed_ledger_non_persistent(const struct managed_context *context,
+                                                     const char *name);
 // Closes the log. Pending operations complete first, with RT_ECLOSED if they are no longer
 // possible; then `closed` runs. The caller must have ended all cursors, reads and other operations.
 void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *closed);
@@ -246,7 +246,7 @@ struct managed_read {
     rt_err err;
 };
 // Whether the entry is in the tail cache, so that reading it needs no I/O.
-bool managed_ledger_is_at_hand(const struct managed_ledger *ledger, uint64_t ordinal);
+bool managed_ledger_is_in_tail(const struct managed_ledger *ledger, uint64_t ordinal);
 // Starts a read; the caller has set the first five members of `read`. To read a range of entries,
 // use readers/scan.h.
 void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
@@ -343,12 +343,13 @@ void managed_ledger_release_stop(struct managed_release *release);
 // or fail with RT_ECANCELED.
 void managed_ledger_leave_tiered(struct managed_ledger *ledger);
 // Changes how offloaded ledgers are reached and read (struct managed_options).
-void managed_ledger_offload_by(struct managed_ledger *ledger,
-                               const struct offload_settings *offload, bool prefers_bookies);
+void managed_ledger_set_offload(struct managed_ledger *ledger,
+                                const struct offload_settings *offload, bool prefers_bookies);
 // Changes the limits of retention, from the next trim on.
-void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes);
+void managed_ledger_set_retention(struct managed_ledger *ledger, int64_t ms, int64_t bytes);
 // Changes the limits of size and age at which a ledger is replaced, to the values in `limits`.
-void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_options *limits);
+void managed_ledger_set_roll_limits(struct managed_ledger *ledger,
+                                    const struct managed_options *limits);
 // As managed_ledger_set_property, for several properties at once. Their keys differ. A null value
 // removes the property, and an empty one is stored. Borrows them until the operation is done.
 void managed_ledger_set_properties(struct managed_ledger *ledger, struct managed_op *op,

@@ -106,16 +106,16 @@ static void add_complete(struct managed_ledger *ledger, struct managed_add *add)
     add->position = (struct proto_ml_position){ledger->current->id, add->add.entry};
     struct managed_entry entry = {add->ordinal, add->position, add->payload};
     managed_tail_put(&ledger->tail, &entry, rt_loop_slabs(ledger->context->loop));
-    managed_tenant_note_cached(ledger);
+    managed_tenant_on_cached(ledger);
     add_end(ledger, add, RT_OK);
 }
 
 // Completes appends in order. If the topic is lost, an entry without a copy may not be found by the
 // next owner.
-static void stored_complete(struct managed_ledger *ledger) {
+static void stored_adds_complete(struct managed_ledger *ledger) {
     while (!rt_list_is_empty(&ledger->sent)) {
         struct managed_add *add = add_of(ledger->sent.next);
-        enum managed_copy copy = managed_mirror_find(ledger, add);
+        enum managed_copy copy = managed_mirror_copy_state(ledger, add);
         if (!add->is_stored) return;
         if (copy == MANAGED_COPY_STORED)
             add_complete(ledger, add);
@@ -134,14 +134,14 @@ static void on_added(struct ledger_add *ledger_add, rt_err err) {
     ledger->sent_count--;
     add->is_stored = true;
     managed_run_later(ledger);
-    stored_complete(ledger);
+    stored_adds_complete(ledger);
 }
 
 // SENDING, at the end of each turn
 
 // Tries again when an append completes. If other topics have filled the bookies' queues, this topic
 // may have no append in flight, so a timer is needed.
-static void retry_when_bookies_have_room(struct managed_ledger *ledger) {
+static void retry_when_bookies_have_capacity(struct managed_ledger *ledger) {
     if (!ledger->sent_count) rt_timer_after(&ledger->retry, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
@@ -186,7 +186,7 @@ static rt_err append_send(struct ledger *writer, struct managed_add *add) {
 
 // Returns whether the next append may be sent now. A rollover needs the queue to drain, so it is
 // never held up. A log with overdue appends continues when they end.
-static bool has_turn(struct managed_ledger *ledger) {
+static bool window_admits(struct managed_ledger *ledger) {
     if (ledger->job == MANAGED_JOB_ROLLOVER || ledger->mirror || ledger->appends_ended) return true;
     return !managed_window_is_overdue(&ledger->appending) &&
            managed_window_admits(&ledger->appending, window_bytes(add_of(ledger->queue.next)));
@@ -203,12 +203,12 @@ static rt_err queue_send(struct managed_ledger *ledger) {
     if (rt_list_is_empty(&ledger->queue)) return RT_OK;
     const uint64_t now_ms = managed_now_ms(ledger);
     while (may_send(ledger, now_ms)) {
-        if (!has_turn(ledger)) return RT_EAGAIN;
+        if (!window_admits(ledger)) return RT_EAGAIN;
         struct managed_add *add = add_of(ledger->queue.next);
         rt_err err = lacks_acks(ledger) ? RT_EUNREACHABLE : managed_mirror_append(ledger, add);
         if (!err) err = append_send(ledger->current->writer, add);
         if (err == RT_EBUSY) {
-            retry_when_bookies_have_room(ledger);
+            retry_when_bookies_have_capacity(ledger);
             return err;
         }
         if (err == RT_ETOOBIG) {
@@ -225,16 +225,16 @@ static rt_err queue_send(struct managed_ledger *ledger) {
     return RT_OK;
 }
 
-static void turn_came(struct managed_window_user *user) {
+static void on_window_open(struct managed_window_user *user) {
     struct managed_ledger *ledger = rt_container_of(user, struct managed_ledger, appending);
     RT_IGNORE(queue_send(ledger));
     managed_run_later(ledger);
 }
 
-bool managed_append_run(struct managed_ledger *ledger) {
-    if (ledger->shadow) managed_shadow_run(ledger);
-    stored_complete(ledger);
-    managed_mirror_run(ledger);
+bool managed_append_advance(struct managed_ledger *ledger) {
+    if (ledger->shadow) managed_shadow_adds_complete(ledger);
+    stored_adds_complete(ledger);
+    managed_mirror_finish_if_due(ledger);
     rt_err err = queue_send(ledger);
     if (err) return err == RT_EAGAIN;
     wait_limit_start(ledger);
@@ -253,7 +253,7 @@ void managed_append_init(struct managed_ledger *ledger) {
     rt_list_init(&ledger->queue);
     rt_list_init(&ledger->sent);
     rt_list_init(&ledger->again);
-    ledger->appending.resume = turn_came;
+    ledger->appending.resume = on_window_open;
     rt_timer_init(&ledger->retry, ledger->context->loop, retry_fire, "managed.retry");
     rt_timer_init(&ledger->wait_limit, ledger->context->loop, wait_limit_fire,
                   "managed.wait_limit");

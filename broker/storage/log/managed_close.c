@@ -73,7 +73,7 @@ void managed_close_lost(struct managed_ledger *ledger) {
     managed_free(ledger);
 }
 
-static void closed(struct managed_ledger *ledger, rt_err err) {
+static void on_final_record(struct managed_ledger *ledger, rt_err err) {
     if (err)
         rt_log_warn("managed", "closed without storing the end of the last ledger topic=%s err=%s",
                     ledger->name, rt_err_name(err));
@@ -84,18 +84,18 @@ static void closed(struct managed_ledger *ledger, rt_err err) {
 
 // The next owner takes the end of the last ledger from that ledger's metadata in any case. So the
 // record is left as it is while other topics wait, which halves the writes of a large stop.
-void managed_close_run(struct managed_ledger *ledger, rt_err err) {
+void managed_close_record_write(struct managed_ledger *ledger, rt_err err) {
     struct managed_draft draft;
     bool others_wait =
         managed_close_queue_has_waiting(ledger->context->close_queue, MANAGED_CLOSE_LEDGER);
-    if (err || !ledger->has_closed || others_wait) return closed(ledger, err);
+    if (err || !ledger->has_closed || others_wait) return on_final_record(ledger, err);
     managed_draft_begin(ledger, &draft);
-    managed_draft_write(&draft, closed);
+    managed_draft_write(&draft, on_final_record);
 }
 
-void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *closed) {
-    assert(!ledger->is_closing && closed);
+void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *on_final_record) {
+    assert(!ledger->is_closing && on_final_record);
     ledger->is_closing = true;
-    ledger->closed = closed;
+    ledger->closed = on_final_record;
     managed_run_later(ledger);
 }

@@ -54,13 +54,15 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     deletion_end(deletion, false);
 }
 
-static void erase_again(struct rt_timer *timer) {
+static void erase_retry_fire(struct rt_timer *timer) {
     struct deletion *deletion = rt_container_of(timer, struct deletion, again);
     deletion->source->erase(&deletion->erase);
 }
 
-static void delete_from(struct managed_ledger *owner, const struct managed_source_kind *source,
-                        const struct proto_ml_ledger *ledger, struct managed_intent *intent) {
+static void source_erase_start(struct managed_ledger *owner,
+                               const struct managed_source_kind *source,
+                               const struct proto_ml_ledger *ledger,
+                               struct managed_intent *intent) {
     struct deletion *deletion = RT_NEW(struct deletion);
     deletion->owner = owner;
     deletion->source = source;
@@ -71,7 +73,7 @@ static void delete_from(struct managed_ledger *owner, const struct managed_sourc
                                                     .offload = owner->options.offload,
                                                     .done = on_erased};
     rt_list_push_back(&owner->deletions, &deletion->link);
-    rt_timer_init(&deletion->again, owner->context->loop, erase_again, "managed.delete");
+    rt_timer_init(&deletion->again, owner->context->loop, erase_retry_fire, "managed.delete");
     source->erase(&deletion->erase);
 }
 
@@ -89,15 +91,15 @@ static void remaining_object_log(const struct managed_ledger *owner,
                 msb >> 16 & 0xffff, msb & 0xffff, lsb >> 48, lsb & 0xffffffffffff, ledger->ledger);
 }
 
-void managed_delete_under(struct managed_ledger *owner, const struct managed_removal *removal,
-                          struct managed_intent *intent) {
+void managed_delete_with_intent(struct managed_ledger *owner, const struct managed_removal *removal,
+                                struct managed_intent *intent) {
     const struct proto_ml_ledger *ledger = &removal->ledger;
     const struct managed_source_kind *tiered = managed_source_tiered(owner->context, ledger);
     managed_handles_forget(owner, ledger->ledger);
-    if (!removal->spares_bookies) delete_from(owner, &managed_bookies, ledger, NULL);
+    if (!removal->spares_bookies) source_erase_start(owner, &managed_bookies, ledger, NULL);
     if (removal->stays_offloaded || !ledger->has_offload || !ledger->offload.has_uid_msb) return;
     if (tiered)
-        delete_from(owner, tiered, ledger, intent);
+        source_erase_start(owner, tiered, ledger, intent);
     else
         remaining_object_log(owner, ledger);
 }

@@ -144,7 +144,7 @@ void managed_job_end(struct managed_ledger *ledger) {
 
 #define BEFORE_GAP RT_BYTES_LITERAL(BROKER_BEFORE_GAP_KEY)
 
-static bool ledger_has(const struct proto_ml_ledger *item, struct rt_bytes key) {
+static bool ledger_has_property(const struct proto_ml_ledger *item, struct rt_bytes key) {
     for (size_t i = 0; i < item->property_count; i++) {
         if (rt_bytes_equal(item->properties[i].key, key)) return true;
     }
@@ -152,14 +152,14 @@ static bool ledger_has(const struct proto_ml_ledger *item, struct rt_bytes key) 
 }
 
 bool managed_info_is_unclosed(const struct proto_ml_ledger *item) {
-    return ledger_has(item, UNCLOSED);
+    return ledger_has_property(item, UNCLOSED);
 }
 
 // Other brokers keep the property, but fill in the number of entries when they take the topic.
 bool managed_info_may_end_in_mirror(const struct proto_ml_info *info) {
     if (info->ledger_count < 2) return false;
     const struct proto_ml_ledger *last = &info->ledgers[info->ledger_count - 1];
-    return !last->has_entries && ledger_has(last, MIRROR);
+    return !last->has_entries && ledger_has_property(last, MIRROR);
 }
 
 // Gives the ledger a copy of its properties without `key`, with a free slot for one more.
@@ -176,22 +176,22 @@ static struct proto_ml_property *property_remove(struct rt_arena *arena,
     return kept;
 }
 
-static void mark(struct rt_arena *arena, struct proto_ml_ledger *item, struct rt_bytes key) {
+static void flag_set(struct rt_arena *arena, struct proto_ml_ledger *item, struct rt_bytes key) {
     struct proto_ml_property *properties = property_remove(arena, item, key);
     properties[item->property_count++] = (struct proto_ml_property){key, rt_bytes_of("true")};
 }
 
 void managed_draft_mark_mirror(struct managed_draft *draft) {
-    mark(draft->arena, &draft->ledgers[draft->next.ledger_count - 1], MIRROR);
+    flag_set(draft->arena, &draft->ledgers[draft->next.ledger_count - 1], MIRROR);
 }
 
 void managed_draft_mark_gap(struct managed_draft *draft, size_t index) {
     if (!managed_info_is_before_gap(&draft->ledgers[index]))
-        mark(draft->arena, &draft->ledgers[index], BEFORE_GAP);
+        flag_set(draft->arena, &draft->ledgers[index], BEFORE_GAP);
 }
 
 bool managed_info_is_before_gap(const struct proto_ml_ledger *item) {
-    return ledger_has(item, BEFORE_GAP);
+    return ledger_has_property(item, BEFORE_GAP);
 }
 
 static struct proto_ml_ledger *ledgers_copy(struct managed_ledger *ledger,
@@ -204,8 +204,8 @@ static struct proto_ml_ledger *ledgers_copy(struct managed_ledger *ledger,
     struct proto_ml_ledger *ledgers = rt_arena_zero(&work->arena, count + 1, sizeof(*ledgers));
     if (count) memcpy(ledgers, info->ledgers, count * sizeof(*ledgers));
     for (struct proto_ml_ledger *item = ledgers; item < ledgers + count; item++) {
-        if (ledger_has(item, MIRROR)) property_remove(&work->arena, item, MIRROR);
-        if (ledger->job != MANAGED_JOB_OPEN && ledger_has(item, UNCLOSED))
+        if (ledger_has_property(item, MIRROR)) property_remove(&work->arena, item, MIRROR);
+        if (ledger->job != MANAGED_JOB_OPEN && ledger_has_property(item, UNCLOSED))
             property_remove(&work->arena, item, UNCLOSED);
     }
     return ledgers;
@@ -279,7 +279,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
 
 // Completes a write that was not sent: with success for a non-persistent topic, whose record is
 // only in memory, and otherwise with RT_ETOOBIG, since the record was too large.
-static void write_skipped(struct rt_task *task) {
+static void on_write_skipped(struct rt_task *task) {
     struct managed_job_state *work = rt_container_of(task, struct managed_job_state, write_skipped);
     on_written(&work->record, work->owner->is_non_persistent ? RT_OK : RT_ETOOBIG);
 }
@@ -298,7 +298,7 @@ void managed_draft_write(const struct managed_draft *draft,
     struct managed_job_state *work = managed_job_state(ledger);
     work->written = written;
     if (managed_draft_encode(draft, &work->next) || ledger->is_non_persistent) {
-        rt_task_init(&work->write_skipped, write_skipped, "managed.write_skipped");
+        rt_task_init(&work->write_skipped, on_write_skipped, "managed.write_skipped");
         rt_defer(ledger->context->loop, &work->write_skipped);
         return;
     }

@@ -291,7 +291,7 @@ rt_err managed_absence_judge(struct managed_read *read, rt_err err);
 void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
 // Called when a read or the opening of the handle has ended, while it still counts as a user of the
 // handle.
-void managed_probe_note_answer(struct managed_handle *handle);
+void managed_probe_on_answer(struct managed_handle *handle);
 
 // intent.c Stores an intent for the offloaded ledgers that `next` drops, if there are any, as the
 // `intent` of the job. The job holds a reference to it.
@@ -308,12 +308,12 @@ void managed_intent_drop(struct managed_intent *intent, bool has_erased);
 void managed_intent_end(struct managed_ledger *ledger);  // drops the job's hold
 
 // managed_delete.c
-void managed_delete_under(struct managed_ledger *owner, const struct managed_removal *removal,
-                          struct managed_intent *intent);
-// Calls managed_delete_under with the intent of the running job.
+void managed_delete_with_intent(struct managed_ledger *owner, const struct managed_removal *removal,
+                                struct managed_intent *intent);
+// Calls managed_delete_with_intent with the intent of the running job.
 static inline void managed_delete(struct managed_ledger *owner,
                                   const struct managed_removal *removal) {
-    managed_delete_under(owner, removal, owner->work->intent);
+    managed_delete_with_intent(owner, removal, owner->work->intent);
 }
 // Makes deletions that wait for a retry try one last time. Deletions in tiered storage continue on
 // their own. Returns whether all others have ended; if not, ledger_run is called again when they
@@ -326,14 +326,14 @@ void managed_mirror_begin(struct managed_ledger *ledger, struct ledger *next);
 // so entries without a copy are acknowledged, too. Otherwise the topic is lost, and they fail.
 void managed_mirror_end(struct managed_ledger *ledger, bool is_unneeded,
                         void (*ended)(struct managed_ledger *ledger));
-void managed_mirror_run(struct managed_ledger *ledger);  // to be called regularly
+void managed_mirror_finish_if_due(struct managed_ledger *ledger);  // to be called regularly
 // Appends a copy if one is needed and was not sent yet.
 rt_err managed_mirror_append(struct managed_ledger *ledger, struct managed_add *add);
 bool managed_mirror_is_open(const struct managed_ledger *ledger);
 enum managed_copy { MANAGED_COPY_STORED, MANAGED_COPY_PENDING, MANAGED_COPY_FAILED };
 // Without a mirror, all entries count as stored.
-enum managed_copy managed_mirror_find(const struct managed_ledger *ledger,
-                                      const struct managed_add *add);
+enum managed_copy managed_mirror_copy_state(const struct managed_ledger *ledger,
+                                            const struct managed_add *add);
 
 // managed_shadow.c
 // Returns false if the record is not that of a shadow topic. Otherwise calls `known` when the
@@ -349,14 +349,14 @@ void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_positio
 // Whether the list has entries of a last ledger that the source topic has dropped since. Entries
 // cannot leave the list, so the topic has to be loaded again.
 bool managed_shadow_has_read_mirror(const struct managed_ledger *ledger);
-void managed_shadow_run(struct managed_ledger *ledger);  // to be called regularly
+void managed_shadow_adds_complete(struct managed_ledger *ledger);  // to be called regularly
 // Returns whether all has ended; otherwise ledger_run is called again when it has.
 bool managed_shadow_end(struct managed_ledger *ledger);
 
 // managed_append.c
 void managed_append_init(struct managed_ledger *ledger);
 // Sends waiting appends. Returns whether the next job may start.
-bool managed_append_run(struct managed_ledger *ledger);
+bool managed_append_advance(struct managed_ledger *ledger);
 // Whether there is a ledger that accepts entries.
 static inline bool managed_is_writable(const struct managed_ledger *ledger) {
     return ledger->current && !ledger->failure;
@@ -371,7 +371,7 @@ void managed_topic_lost(struct managed_ledger *ledger, rt_err err);
 // owns no topic any more, and retries would keep it from closing.
 void managed_lose_if_suspended(struct managed_ledger *ledger);
 // Writes the end of the current ledger, which was closed, and frees the managed ledger.
-void managed_close_run(struct managed_ledger *ledger, rt_err err);
+void managed_close_record_write(struct managed_ledger *ledger, rt_err err);
 // Frees a managed ledger that is closing and has lost its topic, once all operations have ended.
 void managed_close_lost(struct managed_ledger *ledger);
 
@@ -404,10 +404,10 @@ void managed_reads_init(struct managed_ledger *ledger);
 // managed_tenant.c
 void managed_tenant_join(struct managed_ledger *ledger);
 void managed_tenant_leave(struct managed_ledger *ledger);  // its caches are empty
-void managed_tenant_note_cached(struct managed_ledger *ledger);
+void managed_tenant_on_cached(struct managed_ledger *ledger);
 
 // managed_read_cache.c
-bool managed_read_cache_take(struct managed_read *read);  // true: the cache had the entries
+bool managed_read_cache_serve(struct managed_read *read);  // true: the cache had the entries
 // Caches the entries and copies the requested ones.
 void managed_read_cache_put(struct managed_read *read);
 // Returns how many entries to fetch from `first` on: more than `count` for a reader that goes
@@ -423,7 +423,7 @@ void managed_tail_put(struct managed_tail *tail, const struct managed_entry *ent
 const struct managed_entry *managed_tail_find(const struct managed_tail *tail, uint64_t ordinal);
 // Adds `more` bytes, which may be negative, to the cache usage of the loop and the tenant. Serves
 // both caches of the log.
-void managed_tail_count(struct managed_tail *tail, ptrdiff_t more);
+void managed_tail_charge(struct managed_tail *tail, ptrdiff_t more);
 // Whether the cache limits of the loop and of the tenant's share allow `more` additional bytes.
 bool managed_tail_may_cache(const struct managed_tail *tail, size_t more);
 void managed_tail_clear(struct managed_tail *tail);

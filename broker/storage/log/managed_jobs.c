@@ -62,13 +62,13 @@ static void draft_write(struct managed_ledger *ledger, rt_err err) {
     managed_draft_write(&ledger->work->draft, change_end);
 }
 
-static void change_run(struct managed_ledger *ledger, rt_err err);
+static void change_apply(struct managed_ledger *ledger, rt_err err);
 
 static void on_page(struct managed_page_fetch *fetch, rt_err err) {
-    change_run(rt_container_of(fetch, struct managed_job_state, fetch)->owner, err);
+    change_apply(rt_container_of(fetch, struct managed_job_state, fetch)->owner, err);
 }
 
-static void change_run(struct managed_ledger *ledger, rt_err err) {
+static void change_apply(struct managed_ledger *ledger, rt_err err) {
     struct managed_op *op = ledger->op;
     if (err) return change_end(ledger, err);
     struct managed_job_state *work = managed_job_state(ledger);
@@ -85,14 +85,14 @@ static void change_start(struct managed_ledger *ledger, struct managed_op *op) {
     ledger->op = op;
     ledger->job = MANAGED_JOB_CHANGE;
     if (ledger->op->is_last)
-        managed_current_close(ledger, change_run);
+        managed_current_close(ledger, change_apply);
     else
-        change_run(ledger, RT_OK);
+        change_apply(ledger, RT_OK);
 }
 
 // CHOOSING THE NEXT JOB
 
-static void lost_run(struct managed_ledger *ledger) {
+static void lost_ops_fail(struct managed_ledger *ledger) {
     while (!rt_list_is_empty(&ledger->ops))
         managed_op_end(ledger->context->loop, op_of(rt_list_pop_front(&ledger->ops)), ledger->lost);
     // The bookies may have refused appends after the topic was lost.
@@ -138,9 +138,9 @@ static bool close_may_start(struct managed_ledger *ledger) {
                                      MANAGED_CLOSE_LEDGER, on_close_admitted);
 }
 
-static void job_next(struct managed_ledger *ledger) {
+static void next_job_start(struct managed_ledger *ledger) {
     if (ledger->job) return;
-    if (ledger->lost) return lost_run(ledger);
+    if (ledger->lost) return lost_ops_fail(ledger);
     if (needs_new_ledger(ledger) && !rt_timer_is_armed(&ledger->retry))
         return managed_rollover(ledger);
     if (change_may_start(ledger))
@@ -149,19 +149,19 @@ static void job_next(struct managed_ledger *ledger) {
     if (paging) return change_start(ledger, paging);
     if (!close_may_start(ledger)) return;
     ledger->job = MANAGED_JOB_CLOSE;
-    managed_current_close(ledger, managed_close_run);
+    managed_current_close(ledger, managed_close_record_write);
 }
 
-static void ledger_run(struct rt_flush *flush) {
+static void ledger_advance(struct rt_flush *flush) {
     struct managed_ledger *ledger = rt_container_of(flush, struct managed_ledger, run);
     if (managed_shadow_has_read_mirror(ledger)) managed_topic_lost(ledger, RT_ELOCKED);
-    managed_disposal_run(ledger);
-    if (managed_append_run(ledger)) job_next(ledger);
+    managed_disposal_advance(ledger);
+    if (managed_append_advance(ledger)) next_job_start(ledger);
 }
 
 void managed_jobs_init(struct managed_ledger *ledger) {
     rt_list_init(&ledger->ops);
-    rt_flush_init(&ledger->run, ledger_run, "managed.run");
+    rt_flush_init(&ledger->run, ledger_advance, "managed.run");
 }
 
 static void op_queue(struct managed_ledger *ledger, struct managed_op *op,
@@ -184,7 +184,7 @@ static void end_topic(struct managed_ledger *ledger, struct managed_op *op, mana
     op_queue(ledger, op, done);
 }
 
-static bool terminate(struct managed_op *op, struct managed_draft *draft) {
+static bool termination_edit(struct managed_op *op, struct managed_draft *draft) {
     const struct broker_ledger_list *ledger_list = managed_ledger_spans(draft->owner);
     (void)op;
     draft->next.terminated = broker_ledger_list_end(ledger_list);
@@ -193,7 +193,7 @@ static bool terminate(struct managed_op *op, struct managed_draft *draft) {
 
 void managed_ledger_terminate(struct managed_ledger *ledger, struct managed_op *op,
                               managed_op_done_fn *done) {
-    if (!ledger->shadow) return end_topic(ledger, op, terminate, done);
+    if (!ledger->shadow) return end_topic(ledger, op, termination_edit, done);
     *op = (struct managed_op){.done = done};
     managed_op_end(ledger->context->loop, op, RT_EUNSUPPORTED);
 }
@@ -212,7 +212,7 @@ struct managed_proof {
     struct managed_op write;
 };
 
-static bool record_keep(struct managed_op *op, struct managed_draft *draft) {
+static bool unchanged_edit(struct managed_op *op, struct managed_draft *draft) {
     (void)op;
     (void)draft;
     return true;
@@ -220,12 +220,12 @@ static bool record_keep(struct managed_op *op, struct managed_draft *draft) {
 
 void managed_ledger_rewrite(struct managed_ledger *ledger, struct managed_op *op,
                             managed_op_done_fn *done) {
-    managed_ledger_change(ledger, op, record_keep, done);
+    managed_ledger_change(ledger, op, unchanged_edit, done);
 }
 
 void managed_ledger_seal(struct managed_ledger *ledger, struct managed_op *op,
                          managed_op_done_fn *done) {
-    end_topic(ledger, op, record_keep, done);
+    end_topic(ledger, op, unchanged_edit, done);
 }
 
 struct meta_record_arguments managed_ledger_removal(const struct managed_ledger *ledger) {
@@ -253,8 +253,8 @@ static void on_proof_due(struct rt_timer *timer) {
     managed_ledger_rewrite(self->ledger, &self->write, on_proof_written);
 }
 
-void managed_ledger_prove(struct managed_ledger *ledger, struct managed_op *op,
-                          managed_op_done_fn *done) {
+void managed_ledger_prove_ownership(struct managed_ledger *ledger, struct managed_op *op,
+                                    managed_op_done_fn *done) {
     if (!ledger->proof) {
         struct managed_proof *self = ledger->proof = RT_NEW(struct managed_proof);
         self->ledger = ledger;

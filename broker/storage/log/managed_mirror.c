@@ -37,18 +37,18 @@ void managed_mirror_begin(struct managed_ledger *ledger, struct ledger *next) {
 }
 
 // Clears the copy numbers of the appends, which are valid for this mirror only.
-static void numbers_clear(const struct rt_list *adds) {
+static void copy_numbers_clear(const struct rt_list *adds) {
     rt_list_each (node, adds) rt_container_of(node, struct managed_add, link)->copy = 0;
 }
 
-void managed_mirror_run(struct managed_ledger *ledger) {
+void managed_mirror_finish_if_due(struct managed_ledger *ledger) {
     struct managed_mirror *mirror = ledger->mirror;
     if (!mirror || !mirror->ended || mirror->sent > mirror->stored + mirror->failed) return;
     if (!mirror->is_unneeded && !rt_list_is_empty(&ledger->sent)) return;
     void (*ended)(struct managed_ledger *) = mirror->ended;
-    numbers_clear(&ledger->sent);
-    numbers_clear(&ledger->queue);
-    numbers_clear(&ledger->again);
+    copy_numbers_clear(&ledger->sent);
+    copy_numbers_clear(&ledger->queue);
+    copy_numbers_clear(&ledger->again);
     ledger->mirror = NULL;
     rt_free(mirror);
     ended(ledger);
@@ -93,8 +93,8 @@ bool managed_mirror_is_open(const struct managed_ledger *ledger) {
     return mirror && !mirror->failure && !mirror->ended;
 }
 
-enum managed_copy managed_mirror_find(const struct managed_ledger *ledger,
-                                      const struct managed_add *add) {
+enum managed_copy managed_mirror_copy_state(const struct managed_ledger *ledger,
+                                            const struct managed_add *add) {
     const struct managed_mirror *mirror = ledger->mirror;
     if (!mirror || mirror->is_unneeded || add->copy <= mirror->stored) return MANAGED_COPY_STORED;
     return add->copy <= mirror->stored + mirror->failed ? MANAGED_COPY_FAILED

@@ -21,7 +21,7 @@ void managed_options_init(struct managed_options *options) {
     };
 }
 
-static void opened(struct managed_ledger *ledger, rt_err err) {
+static void open_complete(struct managed_ledger *ledger, rt_err err) {
     struct managed_open *open = ledger->opening;
     ledger->opening = NULL;
     ledger->options.shadow_source = NULL;
@@ -49,18 +49,18 @@ static void spans_fill(struct managed_ledger *ledger) {
 
 // TAKING OWNERSHIP. The record is written, so the former owner broker finds it changed.
 
-static void ownership_taken(struct managed_ledger *ledger, rt_err err) {
+static void on_ownership_taken(struct managed_ledger *ledger, rt_err err) {
     if (err == RT_EAGAIN) err = RT_ELOCKED;
     if (err) {
         rt_why_write(&ledger->opening->why, "taking ownership of %s", ledger->name);
     } else {
         spans_fill(ledger);
     }
-    opened(ledger, err);
+    open_complete(ledger, err);
 }
 
 static void ownership_take(struct managed_ledger *ledger) {
-    managed_draft_write(&managed_job_state(ledger)->draft, ownership_taken);
+    managed_draft_write(&managed_job_state(ledger)->draft, on_ownership_taken);
 }
 
 // RECOVERY. Opening a ledger with recovery fences it, so no other broker can add entries to it. All
@@ -138,12 +138,12 @@ static void recovered_ledger_store(struct managed_ledger *ledger, struct ledger 
 
 static void recover_next(struct managed_ledger *ledger);
 
-static void recovered(struct ledger_open *open, rt_err err) {
+static void on_recovered(struct ledger_open *open, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(open, struct managed_job_state, open)->owner;
     if (err && err != RT_ENOTFOUND) {
         ledger->opening->why = open->why;
         rt_why_prepend(&ledger->opening->why, err, "recovering a ledger of %s", ledger->name);
-        if (!ledger->opening->is_forced) return opened(ledger, err);
+        if (!ledger->opening->is_forced) return open_complete(ledger, err);
         ledger->opening->unrecovered = err;
         ledger->work->at++;
     } else if (err) {
@@ -161,21 +161,21 @@ static void recover_next(struct managed_ledger *ledger) {
         work->at++;
     if (work->at == work->draft.next.ledger_count) return ownership_take(ledger);
     ledger_open(ledger->context->ledgers, &work->open, work->draft.ledgers[work->at].ledger,
-                ledger->options.recipe.password, LEDGER_RECOVER, recovered);
+                ledger->options.recipe.password, LEDGER_RECOVER, on_recovered);
 }
 
 // Called when the record or its pages cannot be read. A forced opening goes on without them, and
 // leaves the record as it is. After the record's deletion, the collector of orphans finds the pages
 // and the ledgers.
 static void unreadable_open(struct managed_ledger *ledger, rt_err err) {
-    if (!ledger->opening->is_forced) return opened(ledger, err);
+    if (!ledger->opening->is_forced) return open_complete(ledger, err);
     ledger->opening->unrecovered = err;
     managed_info_drop_pages(ledger);
     spans_fill(ledger);
-    opened(ledger, RT_OK);
+    open_complete(ledger, RT_OK);
 }
 
-static void recover(struct managed_ledger *ledger, rt_err err) {
+static void recovery_begin(struct managed_ledger *ledger, rt_err err) {
     if (err) {
         rt_why_write(&ledger->opening->why, "reading the pages of %s", ledger->name);
         return unreadable_open(ledger, err);
@@ -187,10 +187,10 @@ static void recover(struct managed_ledger *ledger, rt_err err) {
 }
 
 // The source topic's broker owns the ledgers of a shadow topic, so none is recovered.
-static void shadow_known(struct managed_ledger *ledger, rt_err err) {
+static void on_shadow_source(struct managed_ledger *ledger, rt_err err) {
     if (err) {
         rt_why_write(&ledger->opening->why, "reading the source topic of %s", ledger->name);
-        return opened(ledger, err);
+        return open_complete(ledger, err);
     }
     managed_draft_begin(ledger, &managed_job_state(ledger)->draft);
     ownership_take(ledger);
@@ -215,7 +215,7 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     if (err == RT_EEXIST || (!err && ledger->options.shadow_source)) return record_read(ledger);
     if (err) {
         rt_why_write(&ledger->opening->why, "creating %s", ledger->path);
-        return opened(ledger, err);
+        return open_complete(ledger, err);
     }
     ledger->version = op->version;
     ledger->made_zxid = op->made_zxid;
@@ -224,7 +224,7 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     err = managed_info_load(ledger, rt_buf_bytes(&first), NULL);
     assert(!err);  // it was just encoded
     rt_buf_fini(&first);
-    opened(ledger, RT_OK);
+    open_complete(ledger, RT_OK);
 }
 
 static bool is_unfinished(const struct proto_ml_info *info, int32_t version) {
@@ -243,7 +243,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         return rt_buf_fini(&first);
     }
     if (err)
-        return opened(ledger, rt_why_set(&ledger->opening->why, err, "reading %s", ledger->path));
+        return open_complete(ledger,
+                             rt_why_set(&ledger->opening->why, err, "reading %s", ledger->path));
     ledger->version = op->version;
     ledger->made_zxid = op->made_zxid;
     err = managed_info_load(ledger, op->data, &ledger->opening->why);
@@ -253,12 +254,12 @@ static void on_read(struct meta_record_op *op, rt_err err) {
                                                   "it is being restored; let that restore "
                                                   "end, repeat it, or delete the topic by force"));
     if (ledger->options.spares_unfinished && is_unfinished(&ledger->info->info, op->version))
-        return opened(ledger, rt_why_set(&ledger->opening->why, RT_ENOTFOUND,
-                                         "%s is being restored", ledger->name));
+        return open_complete(ledger, rt_why_set(&ledger->opening->why, RT_ENOTFOUND,
+                                                "%s is being restored", ledger->name));
     managed_info_add_source(ledger, ledger->options.shadow_source);
-    if (managed_shadow_begin(ledger, shadow_known)) return;
-    if (!ledger->info->directory.count) return recover(ledger, RT_OK);
-    managed_tables_load(ledger, &ledger->info->directory, recover);
+    if (managed_shadow_begin(ledger, on_shadow_source)) return;
+    if (!ledger->info->directory.count) return recovery_begin(ledger, RT_OK);
+    managed_tables_load(ledger, &ledger->info->directory, recovery_begin);
 }
 
 // A server that lags may lack a record that another broker has just created.
@@ -309,8 +310,8 @@ void managed_ledger_open(const struct managed_context *context, struct managed_o
     record_read(ledger);
 }
 
-struct managed_ledger *managed_ledger_fleeting(const struct managed_context *context,
-                                               const char *name) {
+struct managed_ledger *managed_ledger_non_persistent(const struct managed_context *context,
+                                                     const char *name) {
     struct managed_options options;
     managed_options_init(&options);
     struct managed_ledger *ledger = ledger_new(context, name, &options);

@@ -64,7 +64,7 @@ void managed_probe_bookies(struct managed_handle *handle, int64_t entry) {
     rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
 }
 
-void managed_probe_note_answer(struct managed_handle *handle) {
+void managed_probe_on_answer(struct managed_handle *handle) {
     struct managed_probe *self = handle->probe;
     if (!self || !rt_timer_is_armed(&self->pause)) return;
     if (handle->users > 2) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);

@@ -11,7 +11,7 @@ void managed_ledger_rewrite(struct managed_ledger *ledger, struct managed_op *op
                             managed_op_done_fn *done);
 // Like managed_ledger_rewrite, for requests that clients can repeat at will: the writes are
 // MANAGED_PROOF_INTERVAL_MS apart, and each serves all calls before it. The log has to stay open.
-void managed_ledger_prove(struct managed_ledger *ledger, struct managed_op *op,
-                          managed_op_done_fn *done);
+void managed_ledger_prove_ownership(struct managed_ledger *ledger, struct managed_op *op,
+                                    managed_op_done_fn *done);
 
 #endif

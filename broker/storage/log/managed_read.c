@@ -94,7 +94,7 @@ static void entries_charge(const struct managed_ledger *ledger, const struct led
     }
 }
 
-static void ledger_entries_take(struct managed_read *read) {
+static void ledger_entries_move(struct managed_read *read) {
     struct ledger_read *from = &read->read;
     entries_charge(read->ledger, from);
     read->entries = rt_alloc(from->count * sizeof(*read->entries));
@@ -117,7 +117,7 @@ static struct proto_ml_ledger ledger_at(const struct managed_ledger *ledger, uin
 }
 
 // Returns the page that has the ledger's row if that page is not in memory, otherwise NULL.
-static const struct broker_page *page_lacking(const struct managed_ledger *ledger, int64_t id) {
+static const struct broker_page *unloaded_page_of(const struct managed_ledger *ledger, int64_t id) {
     const struct broker_page *page = managed_ledger_page(ledger, id);
     return page && !managed_page_rows(ledger, page) ? page : NULL;
 }
@@ -128,7 +128,7 @@ static struct proto_ml_ledger ledger_of(const struct managed_read *read) {
 
 // Chooses the next source after one has failed. Returns false if there is none. is_lost: the source
 // knows that it does not have the entry; otherwise the entry may still exist there.
-static bool next_source(struct managed_read *read, rt_err err, bool is_lost) {
+static bool source_fail_over(struct managed_read *read, rt_err err, bool is_lost) {
     const struct managed_context *context = read->ledger->context;
     struct proto_ml_ledger ledger = ledger_of(read);
     const struct managed_source_kind *next =
@@ -138,7 +138,7 @@ static bool next_source(struct managed_read *read, rt_err err, bool is_lost) {
         read->ledger->tiered_down_ms = managed_now_ms(read->ledger);
     // The ledger's row was evicted during the read. Without the row, no source can prove that the
     // entry is lost.
-    if (page_lacking(read->ledger, ledger.ledger)) {
+    if (unloaded_page_of(read->ledger, ledger.ledger)) {
         if (!read->doubt) read->doubt = RT_EUNREACHABLE;
         if (read->is_second) return false;
         read->source = NULL;
@@ -159,7 +159,7 @@ static bool next_source(struct managed_read *read, rt_err err, bool is_lost) {
 // when it was opened, and auto-recovery may have moved the ledger to other bookies since. So a
 // handle is not used again after a failed read, and the read is repeated once if earlier reads from
 // the same handle had succeeded.
-static bool repeats(struct managed_read *read) {
+static bool same_source_retry(struct managed_read *read) {
     struct managed_handle *handle = read->handle;
     handle->is_gone = true;
     if (!handle->has_served || read->is_repeated) return false;
@@ -167,7 +167,7 @@ static bool repeats(struct managed_read *read) {
 }
 
 // Whether the read has left tiered storage because the bookies are back. It then begins anew.
-static bool returns_to_bookies(struct managed_read *read, const struct managed_handle *handle) {
+static bool bookies_return_try(struct managed_read *read, const struct managed_handle *handle) {
     if (!handle->are_bookies_back) return false;
     read->source = &managed_bookies;
     read->is_second = read->is_repeated = false;
@@ -176,13 +176,13 @@ static bool returns_to_bookies(struct managed_read *read, const struct managed_h
 }
 
 // Whether to read again after a failure, from the same source or from another one.
-static bool reads_again(struct managed_read *read, rt_err err) {
+static bool read_retry_prepare(struct managed_read *read, rt_err err) {
     const struct managed_source *source = read->handle->source;
     bool is_closed = !source->kind->is_closed || source->kind->is_closed(source);
     bool is_lost = err == RT_ENOTFOUND && is_closed && !managed_shadow_is_behind(read->ledger);
     if (read->handle == read->ledger->current) return false;
-    if (returns_to_bookies(read, read->handle)) return true;
-    if (repeats(read) || next_source(read, err, is_lost)) return true;
+    if (bookies_return_try(read, read->handle)) return true;
+    if (same_source_retry(read) || source_fail_over(read, err, is_lost)) return true;
     if (!read->doubt) read->gone = read->first;
     return false;
 }
@@ -202,11 +202,11 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     struct managed_read *read = rt_container_of(ledger_read, struct managed_read, read);
     struct managed_handle *handle = read->handle;
     if (uses_window(read)) managed_window_leave(&read->ledger->reading, window_bytes(read));
-    managed_probe_note_answer(handle);
-    if (!err) ledger_entries_take(read);
+    managed_probe_on_answer(handle);
+    if (!err) ledger_entries_move(read);
     rt_charge_end(&read->charge);
     ledger_read_fini(ledger_read);
-    if (err && reads_again(read, err)) {
+    if (err && read_retry_prepare(read, err)) {
         managed_handle_release(handle);
         return read_restart(read);
     }
@@ -217,7 +217,7 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     waiting_reads_resume(read, err);
     // Shrinks the cache only now, after the waiting reads have taken their entries from it.
     managed_read_cache_limit(read->ledger);
-    if (read->ledger->read_cache_bytes) managed_tenant_note_cached(read->ledger);
+    if (read->ledger->read_cache_bytes) managed_tenant_on_cached(read->ledger);
     managed_handle_release(handle);
     read->done(read, managed_absence_judge(read, err));
 }
@@ -252,7 +252,7 @@ static size_t entry_bytes_guess(const struct managed_read *read,
 // Reads from tiered storage are not charged: it has its own limits, and its outage must not stop
 // reads from the bookies. Searches do not wait for memory and keep no entries, so they are not
 // charged beyond the tenant's budget, which would only take memory from other tenants.
-static void coming_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
+static void expected_bytes_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
     if (!read->charge.bytes && !rt_budget_admits(budget_of(read->ledger), 0)) return;
     size_t entry = entry_bytes_guess(read, item), size = size_allowed(read);
     uint64_t count = broker_ledger_list_last(&read->ledger->ledger_list) - read->first + 1;
@@ -276,14 +276,14 @@ static void read_send(struct managed_read *read) {
     bool is_outlined = read->suffices && source->kind->outline &&
                        source->kind->outline(source, (int64_t)skipped, &outline);
     if (is_outlined && outline.behind < left && read->suffices(read, &outline)) {
-        managed_probe_note_answer(read->handle);
+        managed_probe_on_answer(read->handle);
         managed_handle_release(read->handle);
         return read_end_later(read, RT_OK);
     }
     unsigned count = read->count_max;
     const struct proto_ml_ledger item = ledger_of(read);
     size_t size = size_allowed(read), entry = entry_bytes_guess(read, &item);
-    coming_charge(read, &item);
+    expected_bytes_charge(read, &item);
     if (reads_ahead(read) && count < SHARED_COUNT) count = SHARED_COUNT;
     if (reads_ahead(read)) count = managed_read_cache_plan(read->ledger, read->first, count);
     if (size && entry > size / BLIND_COUNT && count > size / entry)
@@ -316,7 +316,7 @@ void managed_reads_init(struct managed_ledger *ledger) {
 // Continues a read whose ledger could not be opened. RT_ENOTFOUND: the ledger was deleted.
 static void source_open_failed(struct managed_read *read, int64_t id, rt_err err) {
     bool is_lost = err == RT_ENOTFOUND && !managed_shadow_is_behind(read->ledger);
-    if (next_source(read, err, is_lost)) return read_restart(read);
+    if (source_fail_over(read, err, is_lost)) return read_restart(read);
     if (read->doubt) return read_end_later(read, read->doubt);
     const struct broker_ledger_span *span = broker_ledger_list_find(&read->ledger->ledger_list, id);
     read_end_gone(read, span ? span->before + span->entries
@@ -347,13 +347,13 @@ static void on_opened(struct managed_source_open *open, rt_err err) {
         struct managed_read *read = read_of(rt_list_pop_front(&waiting));
         if (!err)
             read_start(read);
-        else if (returns_to_bookies(read, handle))
+        else if (bookies_return_try(read, handle))
             read_restart(read);
         else
             source_open_failed(read, handle->id, err);
         if (err) handle->users--;
     }
-    managed_probe_note_answer(handle);
+    managed_probe_on_answer(handle);
     managed_handle_release(handle);  // the user that counted while it was opened
     managed_run_later(ledger);       // closing waits for handles that are being opened
 }
@@ -468,7 +468,7 @@ static bool loaded_summary_suffices(struct managed_read *read) {
            summary_suffices(read, page, before, end);
 }
 
-static void from_page(struct managed_read *read, const struct broker_page *page) {
+static void read_from_page(struct managed_read *read, const struct broker_page *page) {
     if (summary_suffices(read, page, managed_page_before(read->ledger, page),
                          managed_page_end(read->ledger, page)))
         return read_end_later(read, RT_OK);
@@ -477,11 +477,11 @@ static void from_page(struct managed_read *read, const struct broker_page *page)
     managed_page_fetch(read->ledger, &wait->fetch, page, on_page);
 }
 
-static void from_ledger(struct managed_read *read) {
+static void read_from_ledger(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
     struct proto_ml_ledger item = ledger_of(read);
-    const struct broker_page *page = page_lacking(ledger, item.ledger);
-    if (page) return from_page(read, page);
+    const struct broker_page *page = unloaded_page_of(ledger, item.ledger);
+    if (page) return read_from_page(read, page);
     if (row_suffices(read, &item)) return read_end_later(read, RT_OK);
     if (!read->source)
         read->source = managed_source_next(ledger->context, &item, NULL, prefers_bookies(ledger));
@@ -489,7 +489,7 @@ static void from_ledger(struct managed_read *read) {
         return source_open_failed(read, item.ledger, RT_ECANCELED);
     if (ledger->pauses_tiered && read->source != &managed_bookies)
         return rt_list_push_back(&ledger->paused, &read->link);
-    coming_charge(read, &item);
+    expected_bytes_charge(read, &item);
     struct managed_handle *handle = managed_handle_find(ledger, item.ledger, read->source);
     bool is_new = !handle;
     if (is_new) handle = managed_handle_add(ledger, item.ledger, read->source);
@@ -521,11 +521,11 @@ void managed_ledger_leave_tiered(struct managed_ledger *ledger) {
 
 // FROM THE TAIL
 
-bool managed_ledger_is_at_hand(const struct managed_ledger *ledger, uint64_t ordinal) {
+bool managed_ledger_is_in_tail(const struct managed_ledger *ledger, uint64_t ordinal) {
     return managed_tail_find(&ledger->tail, ordinal) != NULL;
 }
 
-static bool from_tail(struct managed_read *read) {
+static bool read_from_tail(struct managed_read *read) {
     const struct managed_tail *tail = &read->ledger->tail;
     const struct managed_entry *entry = managed_tail_find(tail, read->first);
     size_t size = 0;
@@ -549,7 +549,7 @@ static bool from_tail(struct managed_read *read) {
 
 // SHARED READS. A read of entries that another read is about to fetch waits for that one.
 
-static bool waits_for_other_read(struct managed_read *read) {
+static bool other_read_join(struct managed_read *read) {
     rt_list_each (node, &read->ledger->fetches) {
         struct managed_read *other = rt_container_of(node, struct managed_read, fetch);
         unsigned count =
@@ -573,12 +573,12 @@ static void read_begin(struct managed_read *read) {
     // next owner lacks.
     uint64_t thinned = managed_ledger_thinned_upto(read->ledger, read->first);
     if (thinned) return read_end_gone(read, thinned);
-    if (from_tail(read)) return;
-    if (managed_read_cache_take(read)) return read_end_later(read, RT_OK);
-    if (!read->is_shared) return from_ledger(read);
-    if (waits_for_other_read(read)) return;
+    if (read_from_tail(read)) return;
+    if (managed_read_cache_serve(read)) return read_end_later(read, RT_OK);
+    if (!read->is_shared) return read_from_ledger(read);
+    if (other_read_join(read)) return;
     rt_list_push_back(&read->ledger->fetches, &read->fetch);
-    from_ledger(read);
+    read_from_ledger(read);
 }
 
 void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,

@@ -33,7 +33,7 @@ static void chunk_free(struct managed_ledger *ledger, struct managed_chunk *chun
     if (ledger->round == chunk) ledger->round = NULL;
     if (ledger->former_round == chunk) ledger->former_round = NULL;
     ledger->read_cache_bytes -= chunk->bytes;
-    managed_tail_count(&ledger->tail, -(ptrdiff_t)chunk->bytes);
+    managed_tail_charge(&ledger->tail, -(ptrdiff_t)chunk->bytes);
     for (unsigned i = 0; i < chunk->count; i++) rt_slice_drop(&chunk->entries[i].payload);
     rt_list_remove(&chunk->link);
     rt_free(chunk->entries);
@@ -64,7 +64,8 @@ void managed_read_cache_limit(struct managed_ledger *ledger) {
 }
 
 // Copies as many entries as the reader has asked for.
-static void copy(struct managed_read *read, const struct managed_entry *entries, unsigned count) {
+static void entries_share(struct managed_read *read, const struct managed_entry *entries,
+                          unsigned count) {
     size_t size = 0;
     unsigned taken = 0;
     for (; taken < count && taken < read->count_max; taken++) {
@@ -79,11 +80,11 @@ static void copy(struct managed_read *read, const struct managed_entry *entries,
     }
 }
 
-bool managed_read_cache_take(struct managed_read *read) {
+bool managed_read_cache_serve(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
     const struct managed_entry *prefetched =
         read->count_max == 1 ? managed_prefetched_find(ledger, read->first) : NULL;
-    if (prefetched) copy(read, prefetched, 1);
+    if (prefetched) entries_share(read, prefetched, 1);
     if (prefetched || !read->is_shared) return prefetched != NULL;
     for (struct rt_list *node = ledger->read_cache.prev; node != &ledger->read_cache;
          node = node->prev) {
@@ -91,7 +92,7 @@ bool managed_read_cache_take(struct managed_read *read) {
         uint64_t first = chunk->first;
         if (chunk->is_round || read->first < first || read->first - first >= chunk->count) continue;
         unsigned skipped = (unsigned)(read->first - first);
-        copy(read, chunk->entries + skipped, chunk->count - skipped);
+        entries_share(read, chunk->entries + skipped, chunk->count - skipped);
         chunk->is_used = true;
         // Moves the chunk to the end, since the least recently used chunk is dropped first.
         rt_list_remove(node);
@@ -133,23 +134,24 @@ static bool pins_much(const struct managed_chunk *chunk, size_t size) {
 }
 
 // Copies small entries out of large slabs into one of their own.
-static void compact(struct managed_chunk *chunk, size_t size, const struct managed_ledger *ledger) {
+static void chunk_compact(struct managed_chunk *chunk, size_t size,
+                          const struct managed_ledger *ledger) {
     struct rt_loop *loop = ledger->context->loop;
     struct rt_buf all = {0};
     size_t offset = 0;
     rt_buf_reserve(&all, size);
     for (unsigned i = 0; i < chunk->count; i++)
         rt_buf_append(&all, rt_slice_bytes(chunk->entries[i].payload));
-    struct rt_slice copy = rt_slice_copy(
+    struct rt_slice entries_share = rt_slice_copy(
         rt_loop_slabs(loop), rt_flight_budget(loop, ledger->options.account), rt_buf_bytes(&all));
     for (unsigned i = 0; i < chunk->count; i++) {
         struct rt_slice *payload = &chunk->entries[i].payload;
         size_t own = payload->size;
         rt_slice_drop(payload);
-        *payload = rt_slice_sub(copy, offset, own);
+        *payload = rt_slice_sub(entries_share, offset, own);
         offset += own;
     }
-    rt_slice_drop(&copy);
+    rt_slice_drop(&entries_share);
     rt_buf_fini(&all);
 }
 
@@ -162,13 +164,13 @@ void managed_read_cache_put(struct managed_read *read) {
     chunk->count = read->count;
     chunk->is_used = true;
     for (unsigned i = 0; i < chunk->count; i++) size += chunk->entries[i].payload.size;
-    if (pins_much(chunk, size)) compact(chunk, size, ledger);
+    if (pins_much(chunk, size)) chunk_compact(chunk, size, ledger);
     if (pinned_bytes(chunk) > size) size = pinned_bytes(chunk);
     chunk->bytes = sizeof(*chunk) + chunk->count * sizeof(chunk->entries[0]) + size;
     ledger->read_cache_bytes += chunk->bytes;
-    managed_tail_count(&ledger->tail, (ptrdiff_t)chunk->bytes);
+    managed_tail_charge(&ledger->tail, (ptrdiff_t)chunk->bytes);
     rt_list_push_back(&ledger->read_cache, &chunk->link);
-    copy(read, chunk->entries, chunk->count);
+    entries_share(read, chunk->entries, chunk->count);
 }
 
 // PREFETCHED ENTRIES
@@ -223,10 +225,10 @@ bool managed_prefetched_add(struct managed_ledger *ledger, const struct managed_
     for (unsigned i = 0; i < count; i++) bytes += round_append(round, &entries[i], ledger);
     round->bytes += bytes;
     ledger->read_cache_bytes += bytes;
-    managed_tail_count(&ledger->tail, (ptrdiff_t)bytes);
+    managed_tail_charge(&ledger->tail, (ptrdiff_t)bytes);
     bool has_room = round->bytes + bytes <= ROUND_BYTES_MAX;  // for as many again
     managed_read_cache_limit(ledger);
-    managed_tenant_note_cached(ledger);
+    managed_tenant_on_cached(ledger);
     return has_room;
 }
 

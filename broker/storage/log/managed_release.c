@@ -144,8 +144,8 @@ void managed_ledger_replay_from(struct managed_ledger *ledger, uint64_t ordinal)
     ledger->replayed_from = ordinal;
 }
 
-void managed_ledger_offload_by(struct managed_ledger *ledger,
-                               const struct offload_settings *offload, bool prefers_bookies) {
+void managed_ledger_set_offload(struct managed_ledger *ledger,
+                                const struct offload_settings *offload, bool prefers_bookies) {
     ledger->options.offload = offload;
     ledger->options.prefers_bookies = prefers_bookies;
 }

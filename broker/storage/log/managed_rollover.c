@@ -121,7 +121,7 @@ static void former_ledger_close(struct managed_ledger *ledger) {
 
 // STEPS
 
-static void next_ledger_use(struct managed_ledger *ledger) {
+static void next_ledger_activate(struct managed_ledger *ledger) {
     struct ledger *next = ledger->work->open.ledger;
     int64_t id = ledger_id(next);
     ledger->next = NULL;
@@ -139,12 +139,12 @@ static void next_ledger_use(struct managed_ledger *ledger) {
     if (events && events->rolled && ledger->info->info.ledger_count > 1) events->rolled(events);
 }
 
-static bool is_changed(rt_err err) {
+static bool is_record_conflict(rt_err err) {
     return err == RT_EAGAIN || err == RT_ENOTFOUND;
 }
 
-static void record_written_without_next(struct managed_ledger *ledger, rt_err err) {
-    if (err) managed_topic_lost(ledger, is_changed(err) ? RT_ELOCKED : err);
+static void on_record_written_without_next(struct managed_ledger *ledger, rt_err err) {
+    if (err) managed_topic_lost(ledger, is_record_conflict(err) ? RT_ELOCKED : err);
     ledger->work->is_next_kept = err != RT_OK;
     next_ledger_give_up(ledger, err ? err : RT_ETIMEDOUT, "record");
 }
@@ -159,14 +159,14 @@ static void record_write_without_next(struct managed_ledger *ledger) {
                                      .properties = last->properties,
                                      .property_count = last->property_count,
                                      .has_closed_ms = true};
-    managed_draft_write(&draft, record_written_without_next);
+    managed_draft_write(&draft, on_record_written_without_next);
 }
 
-static void record_written(struct managed_ledger *ledger, rt_err err) {
+static void on_record_written(struct managed_ledger *ledger, rt_err err) {
     bool is_written = !err,
-         is_unknown = err && !is_changed(err) && err != RT_EACCESS && err != RT_ETOOBIG;
-    if (is_written && !ledger->mirror) return next_ledger_use(ledger);
-    if (is_changed(err)) managed_topic_lost(ledger, RT_ELOCKED);
+         is_unknown = err && !is_record_conflict(err) && err != RT_EACCESS && err != RT_ETOOBIG;
+    if (is_written && !ledger->mirror) return next_ledger_activate(ledger);
+    if (is_record_conflict(err)) managed_topic_lost(ledger, RT_ELOCKED);
     if (ledger->current && (is_written || is_unknown)) return record_write_without_next(ledger);
     // The write may have been carried out before another broker changed the record. Then the next
     // ledger has the only copies of its entries that the record names.
@@ -183,10 +183,10 @@ static void record_write(struct managed_ledger *ledger, rt_err err) {
         .ledger = ledger_id(ledger->work->open.ledger), .has_closed_ms = true};
     managed_draft_date_last(&draft);
     if (ledger->next) managed_draft_mark_mirror(&draft);
-    managed_draft_write(&draft, record_written);
+    managed_draft_write(&draft, on_record_written);
 }
 
-static void appends_ended(struct managed_ledger *ledger) {
+static void on_appends_ended(struct managed_ledger *ledger) {
     if (!managed_is_writable(ledger)) return managed_current_close(ledger, record_write);
     if (!meta_records_are_all_reachable(ledger->context->records))
         return next_ledger_give_up(ledger, RT_EUNREACHABLE, "record");
@@ -199,7 +199,7 @@ static void on_created(struct ledger_open *open, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(open, struct managed_job_state, open)->owner;
     if (err) return rollover_failed(ledger, err, open->why.text);
     ledger->is_paused = true;
-    ledger->appends_ended = appends_ended;
+    ledger->appends_ended = on_appends_ended;
     managed_run_later(ledger);
 }
 
@@ -208,8 +208,8 @@ void managed_ledger_roll(struct managed_ledger *ledger) {
     managed_run_later(ledger);
 }
 
-void managed_ledger_replicate_by(struct managed_ledger *ledger,
-                                 const struct ledger_recipe *wanted) {
+void managed_ledger_set_replication(struct managed_ledger *ledger,
+                                    const struct ledger_recipe *wanted) {
     struct ledger_recipe *recipe = &ledger->options.recipe;
     bool has_changed = wanted->preference.write_quorum != recipe->preference.write_quorum ||
                        wanted->preference.ack_quorum != recipe->preference.ack_quorum ||

@@ -15,6 +15,7 @@ bool managed_ledger_can_have_acks(const struct managed_ledger *ledger, unsigned 
 void managed_ledger_demand_acks(struct managed_ledger *ledger, unsigned count);
 // Sets the shape, preference and isolation of later ledgers. If the preference or the isolation has
 // changed, the current ledger counts as full.
-void managed_ledger_replicate_by(struct managed_ledger *ledger, const struct ledger_recipe *wanted);
+void managed_ledger_set_replication(struct managed_ledger *ledger,
+                                    const struct ledger_recipe *wanted);
 
 #endif

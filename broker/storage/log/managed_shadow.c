@@ -124,7 +124,7 @@ static void on_last_opened(struct ledger_open *open, rt_err err) {
 
 // Opens the last ledger to learn its length, since the record has the entry count only of closed
 // ledgers.
-static void opening_go_on(struct managed_shadow *self) {
+static void opening_continue(struct managed_shadow *self) {
     const struct managed_ledger *ledger = self->owner;
     const struct broker_ledger_span *last = span_last(&ledger->ledger_list);
     if (!last || last->entries) return opening_end(self, RT_OK);
@@ -135,7 +135,7 @@ static void opening_go_on(struct managed_shadow *self) {
 
 // THE SOURCE TOPIC'S RECORD
 
-static rt_err source_take(struct managed_shadow *self, rt_err err) {
+static rt_err source_info_adopt(struct managed_shadow *self, rt_err err) {
     const struct managed_info *next = self->coming;
     self->coming = NULL;
     if (err && err != RT_ENOTFOUND) {
@@ -148,18 +148,18 @@ static rt_err source_take(struct managed_shadow *self, rt_err err) {
     return err;
 }
 
-static void source_known(struct managed_ledger *ledger, rt_err err) {
+static void on_source_loaded(struct managed_ledger *ledger, rt_err err) {
     struct managed_shadow *self = ledger->shadow;
     struct managed_events *events = self->owner->options.events;
     self->is_reading = false;
     if (self->is_ending) return managed_run_later(self->owner);
-    err = source_take(self, err);
+    err = source_info_adopt(self, err);
     if (self->known && err == RT_ENOTFOUND)
         rt_log_warn("managed", "the source of a shadow topic does not exist topic=%s source=%.*s",
                     self->owner->name, (int)self->path.size, (const char *)self->path.data);
     // Without its source the topic is empty, but it can be opened, and so deleted.
     if (self->known && err == RT_ENOTFOUND) return opening_end(self, RT_OK);
-    if (self->known) return err ? opening_end(self, err) : opening_go_on(self);
+    if (self->known) return err ? opening_end(self, err) : opening_continue(self);
     if (err && err != RT_ENOTFOUND)
         rt_log_warn("managed", "the source of a shadow topic cannot be read topic=%s err=%s",
                     self->owner->name, rt_err_name(err));
@@ -175,8 +175,8 @@ static void on_source(struct meta_record_op *op, rt_err err) {
     if (!err) err = managed_info_decode(op->data, ledger->name, &self->coming, NULL);
     rt_arena_clear(&self->arena);
     if (err || self->is_ending || !managed_tables_lack(ledger, &self->coming->directory))
-        return source_known(ledger, err);
-    managed_tables_load(ledger, &self->coming->directory, source_known);
+        return on_source_loaded(ledger, err);
+    managed_tables_load(ledger, &self->coming->directory, on_source_loaded);
 }
 
 static void source_read(struct managed_shadow *self) {
@@ -243,7 +243,7 @@ bool managed_shadow_begin(struct managed_ledger *ledger,
 // APPENDING stores nothing: the source topic has the entry. An entry is complete once its ledger is
 // in the list.
 
-void managed_shadow_run(struct managed_ledger *ledger) {
+void managed_shadow_adds_complete(struct managed_ledger *ledger) {
     struct managed_shadow *self = ledger->shadow;
     const struct broker_ledger_list *list = &ledger->ledger_list;
     while (!rt_list_is_empty(&self->adds)) {
@@ -293,7 +293,7 @@ bool managed_shadow_end(struct managed_ledger *ledger) {
         if (self->is_reading) meta_record_cancel(&self->record);
         managed_tables_cancel(ledger);
     }
-    managed_shadow_run(ledger);
+    managed_shadow_adds_complete(ledger);
     if (self->is_reading || self->is_opening_last) return false;
     managed_info_free(self->coming);
     managed_info_free(self->source);

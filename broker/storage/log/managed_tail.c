@@ -31,7 +31,7 @@ static size_t counted_bytes(struct rt_slice payload, const struct managed_entry 
     return neighbour && neighbour->payload.slab == payload.slab ? 0 : payload.slab->capacity;
 }
 
-void managed_tail_count(struct managed_tail *tail, ptrdiff_t more) {
+void managed_tail_charge(struct managed_tail *tail, ptrdiff_t more) {
     if (tail->all) tail->all->bytes += (size_t)more;
     if (tail->share) tail->share->bytes += (size_t)more;
 }
@@ -51,7 +51,7 @@ static void oldest_drop(struct managed_tail *tail) {
     struct managed_entry *entry = entry_at(tail, 0);
     const struct managed_entry *next = tail->count > 1 ? entry_at(tail, 1) : NULL;
     tail->bytes -= entry->payload.size;
-    managed_tail_count(tail, -(ptrdiff_t)counted_bytes(entry->payload, next));
+    managed_tail_charge(tail, -(ptrdiff_t)counted_bytes(entry->payload, next));
     rt_slice_drop(&entry->payload);
     tail->first = (tail->first + 1) & (tail->capacity - 1);
     tail->count--;
@@ -67,7 +67,7 @@ static void capacity_grow(struct managed_tail *tail) {
     tail->first = 0;
 }
 
-static bool has_room(const struct managed_tail *tail, struct rt_slice payload) {
+static bool has_capacity(const struct managed_tail *tail, struct rt_slice payload) {
     const struct managed_tails *all = tail->all;
     if (tail->is_unread && tail->count >= UNREAD_COUNT_MAX) return false;
     if (tail->is_unread && all && payload.size > UNREAD_SMALL_BYTES &&
@@ -78,7 +78,7 @@ static bool has_room(const struct managed_tail *tail, struct rt_slice payload) {
 }
 
 // Notes where the payload lies. Expects the next slab to be as full as the last one.
-static void run_note(struct managed_tail *tail, struct rt_slice payload) {
+static void slab_run_record(struct managed_tail *tail, struct rt_slice payload) {
     struct managed_tail_run *run = &tail->run;
     if (payload.slab != run->slab || payload.data < run->end) {
         tail->has_full_slabs = run->slab && run->bytes >= run->slab_size / 2;
@@ -94,13 +94,13 @@ void managed_tail_put(struct managed_tail *tail, const struct managed_entry *ent
     struct rt_slice payload = entry->payload;
     bool pins = is_small(payload);
     tail->idle_since = 0;
-    run_note(tail, payload);
+    slab_run_record(tail, payload);
     if (tail->has_full_slabs) pins = false;
     struct rt_budget *budget = tail->share ? tail->share->budget : NULL;
     payload = pins ? rt_slice_copy(slabs, budget, rt_slice_bytes(payload)) : rt_slice_hold(payload);
-    while (tail->count && !has_room(tail, payload)) oldest_drop(tail);
-    if (!has_room(tail, payload)) return rt_slice_drop(&payload);
-    managed_tail_count(tail, (ptrdiff_t)counted_if_put(tail, payload));
+    while (tail->count && !has_capacity(tail, payload)) oldest_drop(tail);
+    if (!has_capacity(tail, payload)) return rt_slice_drop(&payload);
+    managed_tail_charge(tail, (ptrdiff_t)counted_if_put(tail, payload));
     if (tail->count == tail->capacity) capacity_grow(tail);
     struct managed_entry *last = entry_at(tail, tail->count++);
     *last = *entry;

@@ -18,7 +18,7 @@ static void check_later(struct managed_tenant *tenant) {
     rt_timer_at_tick(&tenant->cache_check, periods * CACHE_POLL_MS * RT_NS_PER_MS);
 }
 
-static void caches_check(struct rt_timer *timer) {
+static void cache_check_fire(struct rt_timer *timer) {
     struct managed_tenant *tenant = rt_container_of(timer, struct managed_tenant, cache_check);
     const struct managed_cache_share *share = &tenant->share;
     if (rt_budget_is_tight(share->budget) ||
@@ -33,7 +33,7 @@ static void caches_check(struct rt_timer *timer) {
     if (tenant->share.bytes) check_later(tenant);
 }
 
-void managed_tenant_note_cached(struct managed_ledger *ledger) {
+void managed_tenant_on_cached(struct managed_ledger *ledger) {
     struct managed_tenant *tenant = ledger->tenant;
     if (!tenant) return;
     if (!ledger->is_caching) rt_list_push_back(&tenant->caching, &ledger->caching);
@@ -50,7 +50,7 @@ static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account
     managed_window_init(&tenant->appends, loop, account);
     managed_window_init(&tenant->reads, loop, account);
     rt_list_init(&tenant->caching);
-    rt_timer_init(&tenant->cache_check, loop, caches_check, "managed.caches");
+    rt_timer_init(&tenant->cache_check, loop, cache_check_fire, "managed.caches");
     return tenant;
 }
 

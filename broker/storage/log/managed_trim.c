@@ -70,7 +70,7 @@ static bool pages_trim(const struct managed_op *op, struct managed_draft *draft)
     return directory->count < former_count;
 }
 
-static bool trim(struct managed_op *op, struct managed_draft *draft) {
+static bool trim_edit(struct managed_op *op, struct managed_draft *draft) {
     const struct managed_ledger *ledger = draft->owner;
     bool has_changed = pages_trim(op, draft);
     if (ledger->work->directory.count) return has_changed;
@@ -95,7 +95,7 @@ void managed_ledger_discard(struct managed_ledger *ledger, struct managed_op *op
                               .discarded = discarded < consumed ? discarded : consumed};
     managed_caches_expire(ledger);
     managed_page_cache_clear(ledger, true);
-    managed_ledger_change(ledger, op, trim, done);
+    managed_ledger_change(ledger, op, trim_edit, done);
 }
 
 void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *op,
@@ -103,10 +103,10 @@ void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *o
     *op =
         (struct managed_op){.consumed = consumed, .discarded = consumed, .ignores_retention = true};
     managed_read_cache_clear(ledger, false);
-    managed_ledger_change(ledger, op, trim, done);
+    managed_ledger_change(ledger, op, trim_edit, done);
 }
 
-static bool thin(struct managed_op *op, struct managed_draft *draft) {
+static bool thin_edit(struct managed_op *op, struct managed_draft *draft) {
     struct managed_thinning *thinning = rt_container_of(op, struct managed_thinning, op);
     const struct managed_ledger *ledger = draft->owner;
     int64_t now_ms = (int64_t)managed_now_ms(ledger), left = size_of(draft);
@@ -122,7 +122,7 @@ static bool thin(struct managed_op *op, struct managed_draft *draft) {
         if (i + MANAGED_UNTHINNED_LEDGERS < count && span &&
             span->before + span->entries <= thinning->last &&
             !is_retained(&ledger->options, item.closed_ms, now_ms, left) &&
-            !managed_ledger_is_tied(ledger, last_kept, span) &&
+            !managed_ledger_has_linked_chunks(ledger, last_kept, span) &&
             thinning->is_consumed(thinning, span)) {
             managed_draft_delete(draft, &item, false);
             if (kept)
@@ -141,15 +141,16 @@ static bool thin(struct managed_op *op, struct managed_draft *draft) {
 void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning *thinning,
                          managed_op_done_fn *done) {
     thinning->op = (struct managed_op){0};
-    managed_ledger_change(ledger, &thinning->op, thin, done);
+    managed_ledger_change(ledger, &thinning->op, thin_edit, done);
 }
 
-void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes) {
+void managed_ledger_set_retention(struct managed_ledger *ledger, int64_t ms, int64_t bytes) {
     ledger->options.retention_ms = ms;
     ledger->options.retention_bytes = bytes;
 }
 
-void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_options *limits) {
+void managed_ledger_set_roll_limits(struct managed_ledger *ledger,
+                                    const struct managed_options *limits) {
     ledger->options.bytes_max = limits->bytes_max;
     ledger->options.age_min_ms = limits->age_min_ms;
     ledger->options.age_max_ms = limits->age_max_ms;

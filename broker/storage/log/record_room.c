@@ -14,7 +14,7 @@ static uint8_t percent_of(size_t size, size_t size_max) {
     return (uint8_t)(size >= size_max ? 100 : size * 100 / size_max);
 }
 
-static void percent_note(struct managed_ledger *ledger, uint8_t percent, size_t size_max) {
+static void percent_record(struct managed_ledger *ledger, uint8_t percent, size_t size_max) {
     enum { STEP = 10 };
     if (percent >= MANAGED_RECORD_LARGE_PERCENT && percent / STEP > ledger->record_percent / STEP)
         rt_log_warn("managed",
@@ -52,7 +52,7 @@ rt_err managed_draft_encode(const struct managed_draft *draft, struct rt_buf *st
     uint8_t percent = percent_of(stored->size, size_max);
     if (percent < percent_of(plain_size, BROKER_RECORD_PLAIN_MAX))
         percent = percent_of(plain_size, BROKER_RECORD_PLAIN_MAX);
-    percent_note(ledger, percent, size_max);
+    percent_record(ledger, percent, size_max);
     bool is_full = percent >= MANAGED_RECORD_FULL_PERCENT && is_large_addition(draft, plain_size);
     return is_full || plain_size > BROKER_RECORD_PLAIN_MAX ? RT_ETOOBIG : RT_OK;
 }

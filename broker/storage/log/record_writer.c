@@ -46,7 +46,7 @@ static rt_err batch_append(struct managed_record_writer *self, struct batch *bat
 
 // Appends the waiting records as one entry. If the ledger is busy, they stay and are sent later,
 // unless `is_last`.
-static void flush(struct managed_record_writer *self, bool is_last) {
+static void batch_flush(struct managed_record_writer *self, bool is_last) {
     struct batch *batch = RT_NEW(struct batch);
     batch->count = self->count;
     batch->err = batch_append(self, batch);
@@ -65,7 +65,7 @@ static void flush(struct managed_record_writer *self, bool is_last) {
 }
 
 static void on_timer(struct rt_timer *timer) {
-    flush(rt_container_of(timer, struct managed_record_writer, timer), false);
+    batch_flush(rt_container_of(timer, struct managed_record_writer, timer), false);
 }
 
 void managed_record_writer_init(struct managed_record_writer *self, struct rt_loop *loop,
@@ -108,15 +108,15 @@ rt_err managed_record_append(struct managed_record_writer *self, struct managed_
         self->count >= batching->records_max || self->bytes.size + payload.size > bytes_max;
     record->done = done;
     rt_list_init(&record->link);
-    if (self->count && (is_alone || is_full)) flush(self, false);
+    if (self->count && (is_alone || is_full)) batch_flush(self, false);
     if (self->count && (is_alone || is_full)) return RT_EBUSY;
     if (is_alone) return managed_ledger_append(self->ledger, &record->add, payload, on_added);
     batch_add(self, record, rt_slice_bytes(payload));
-    if (self->count >= batching->records_max) flush(self, false);
+    if (self->count >= batching->records_max) batch_flush(self, false);
     return RT_OK;
 }
 
 void managed_record_writer_close(struct managed_record_writer *self) {
-    if (self->count) flush(self, true);
+    if (self->count) batch_flush(self, true);
     rt_buf_fini(&self->bytes);
 }

@@ -14,7 +14,7 @@ struct managed_ties {
     } items[];
 };
 
-void managed_ledger_tie(struct managed_ledger *ledger, uint64_t first, uint64_t last) {
+void managed_ledger_link_chunks(struct managed_ledger *ledger, uint64_t first, uint64_t last) {
     const struct broker_ledger_list *spans = managed_ledger_spans(ledger);
     struct managed_ties *ties = ledger->ties;
     size_t count = 0;
@@ -33,8 +33,8 @@ void managed_ledger_tie(struct managed_ledger *ledger, uint64_t first, uint64_t 
     ties->count = count + 1;
 }
 
-bool managed_ledger_is_tied(const struct managed_ledger *ledger, uint64_t kept,
-                            const struct broker_ledger_span *span) {
+bool managed_ledger_has_linked_chunks(const struct managed_ledger *ledger, uint64_t kept,
+                                      const struct broker_ledger_span *span) {
     for (size_t i = 0; ledger->ties && i < ledger->ties->count; i++) {
         const struct managed_tie *tie = &ledger->ties->items[i];
         if (tie->first <= kept && tie->last > span->before) return true;

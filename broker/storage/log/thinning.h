@@ -26,10 +26,10 @@ void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning 
 // Adds a tie: the entries up to `last` may be needed to understand those from `first` on. Once a
 // kept ledger has one of these entries, thinning drops none of their later ledgers. Ties are not
 // stored.
-void managed_ledger_tie(struct managed_ledger *ledger, uint64_t first, uint64_t last);
+void managed_ledger_link_chunks(struct managed_ledger *ledger, uint64_t first, uint64_t last);
 // Whether a tie begins at or before the ordinal `kept`, and reaches this later ledger.
-bool managed_ledger_is_tied(const struct managed_ledger *ledger, uint64_t kept,
-                            const struct broker_ledger_span *span);
+bool managed_ledger_has_linked_chunks(const struct managed_ledger *ledger, uint64_t kept,
+                                      const struct broker_ledger_span *span);
 
 // If the entry's ledger was dropped, returns the ordinal of that ledger's last entry; otherwise 0.
 uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64_t ordinal);

@@ -15,7 +15,7 @@ static const uint64_t overdue_ns = 100 * RT_NS_PER_MS;
 // The longest pause. A longer delay is caused by the bookie, not by the request.
 static const uint64_t pause_max_ns = 50 * RT_NS_PER_MS;
 
-static uint64_t now_of(const struct managed_window *window) {
+static uint64_t now_ns_of(const struct managed_window *window) {
     return rt_loop_now(window->timer.loop);
 }
 
@@ -26,12 +26,12 @@ static void limit_set(struct managed_window *window, uint64_t limit) {
 // ROUNDS
 
 static void round_begin(struct managed_window *window) {
-    window->round_ns = now_of(window);
+    window->round_ns = now_ns_of(window);
     window->round_bytes = window->round_left = window->bytes;
 }
 
 static void round_end(struct managed_window *window) {
-    uint64_t now_ns = now_of(window), trip_ns = now_ns - window->round_ns;
+    uint64_t now_ns = now_ns_of(window), trip_ns = now_ns - window->round_ns;
     if (trip_ns < window->base_ns) window->base_ns = trip_ns;
     uint64_t target_ns = 2 * window->base_ns + queue_ns;
     if (trip_ns > target_ns && window->round_bytes > window->limit &&
@@ -53,21 +53,21 @@ static void round_end(struct managed_window *window) {
 
 // WAITING
 
-static bool has_room(struct managed_window *window) {
+static bool has_capacity(struct managed_window *window) {
     return !rt_account_contends(window->account, window->timer.loop, RT_RESOURCE_STORAGE) ||
            window->bytes < window->limit;
 }
 
 static bool must_pause(const struct managed_window_user *user) {
     const struct managed_window *window = user->window;
-    return user->next_bytes > window->limit && now_of(window) < window->pause_end_ns &&
+    return user->next_bytes > window->limit && now_ns_of(window) < window->pause_end_ns &&
            rt_account_contends(window->account, window->timer.loop, RT_RESOURCE_STORAGE);
 }
 
 static void timer_update(struct managed_window *window) {
     uint64_t due_ns = UINT64_MAX;
     if (!rt_list_is_empty(&window->waiting))
-        due_ns = has_room(window) ? 0 : window->progress_ns + overdue_ns;
+        due_ns = has_capacity(window) ? 0 : window->progress_ns + overdue_ns;
     if (!rt_list_is_empty(&window->paused) && window->pause_end_ns < due_ns)
         due_ns = window->pause_end_ns;
     if (due_ns == UINT64_MAX) return rt_timer_cancel(&window->timer);
@@ -101,10 +101,10 @@ static void overdue_forget(struct managed_window *window) {
 
 static void users_resume(struct rt_timer *timer) {
     struct managed_window *window = rt_container_of(timer, struct managed_window, timer);
-    if (!has_room(window) && now_of(window) - window->progress_ns >= overdue_ns)
+    if (!has_capacity(window) && now_ns_of(window) - window->progress_ns >= overdue_ns)
         overdue_forget(window);
-    if (now_of(window) >= window->pause_end_ns) pause_end(window);
-    while (!rt_list_is_empty(&window->waiting) && has_room(window)) {
+    if (now_ns_of(window) >= window->pause_end_ns) pause_end(window);
+    while (!rt_list_is_empty(&window->waiting) && has_capacity(window)) {
         struct managed_window_user *user = first_of(&window->waiting);
         if (must_pause(user)) {
             rt_list_push_back(&window->paused, rt_list_pop_front(&window->waiting));
@@ -131,7 +131,7 @@ bool managed_window_admits(struct managed_window_user *user, size_t bytes) {
     user->next_bytes = bytes;
     bool is_next =
         window->turn == user || (rt_list_is_empty(&window->waiting) && !must_pause(user));
-    if (is_next && has_room(window) && !waits_by_chance(window)) return true;
+    if (is_next && has_capacity(window) && !waits_by_chance(window)) return true;
     user->is_waiting = true;
     rt_list_push_back(&window->waiting, &user->link);
     rt_account_count_waiting(window->account, window->timer.loop, RT_WAITS_STORAGE, 1);
@@ -154,10 +154,10 @@ void managed_window_enter(struct managed_window_user *user, size_t bytes) {
     struct managed_window *window = user->window;
     if (!window) return;
     (void)managed_window_is_overdue(user);
-    if (!window->bytes) window->progress_ns = window->round_ns = now_of(window);
+    if (!window->bytes) window->progress_ns = window->round_ns = now_ns_of(window);
     user->bytes += bytes;
     window->bytes += bytes;
-    if (window->round_ns == now_of(window)) round_begin(window);
+    if (window->round_ns == now_ns_of(window)) round_begin(window);
 }
 
 void managed_window_leave(struct managed_window_user *user, size_t bytes) {
@@ -172,7 +172,7 @@ void managed_window_leave(struct managed_window_user *user, size_t bytes) {
     assert(user->bytes >= bytes && window->bytes >= bytes);
     user->bytes -= bytes;
     window->bytes -= bytes;
-    window->progress_ns = now_of(window);
+    window->progress_ns = now_ns_of(window);
     if (window->round_left > bytes)
         window->round_left -= bytes;
     else

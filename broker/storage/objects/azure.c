@@ -65,9 +65,9 @@ static void request_sign(struct web_try *try, const struct parameter *parameters
     rt_hmac_sha256_of(rt_buf_bytes(&key), rt_buf_bytes(&text), digest);
     rt_buf_clear(&text);
     rt_base64_encode(RT_BYTES(digest, sizeof(digest)), false, &text);
-    web_header(try, "Authorization",
-               rt_arena_print(&try->arena, "SharedKey %s:%.*s", keys->key_id, (int)text.size,
-                              (const char *)text.data));
+    web_header_add(try, "Authorization",
+                   rt_arena_print(&try->arena, "SharedKey %s:%.*s", keys->key_id, (int)text.size,
+                                  (const char *)text.data));
     rt_buf_fini(&text);
     rt_buf_fini(&key);
 }
@@ -79,23 +79,23 @@ static void request_set(struct web_try *try, const char *method, const char *key
                         const struct parameter parameters[PARAMETERS_MAX]) {
     struct rt_buf url = {0}, date = {0};
     rt_buf_print(&url, "%s%s", try->web->url, key[0] ? "/" : "");
-    text_encode(&url, key, true);
+    text_url_encode(&url, key, true);
     char mark = '?';
     for (size_t i = 0; i < PARAMETERS_MAX && parameters[i].name; i++) {
         if (!parameters[i].value) continue;
         rt_buf_print(&url, "%c%s=", mark, parameters[i].name);
-        text_encode(&url, parameters[i].value, false);
+        text_url_encode(&url, parameters[i].value, false);
         mark = '&';
     }
     try->fetch.method = method;
     try->fetch.url = rt_arena_text(&try->arena, rt_buf_bytes(&url));
     text_print_http_time(&date, rt_machine_wall_ns(try->request->store->machine) / RT_NS_PER_MS);
-    if (method[0] == 'P') web_header(try, "Content-Type", "application/octet-stream");
-    web_header(try, "x-ms-date", rt_arena_text(&try->arena, rt_buf_bytes(&date)));
-    web_header(try, "x-ms-version", VERSION);
+    if (method[0] == 'P') web_header_add(try, "Content-Type", "application/octet-stream");
+    web_header_add(try, "x-ms-date", rt_arena_text(&try->arena, rt_buf_bytes(&date)));
+    web_header_add(try, "x-ms-version", VERSION);
     const char *digest = try->body_md5;
     if (!digest && try->fetch.body.size > 0) digest = web_md5(&try->arena, try->fetch.body);
-    if (digest) web_header(try, "Content-MD5", digest);
+    if (digest) web_header_add(try, "Content-MD5", digest);
     request_sign(try, parameters, digest);
     rt_buf_fini(&url);
     rt_buf_fini(&date);
@@ -121,7 +121,7 @@ static void list_of_blocks_set(struct web_try *try, unsigned count) {
     rt_buf_fini(&list);
 }
 
-static void upload_id_make(struct object_request *request) {
+static void upload_id_generate(struct object_request *request) {
     uint8_t bytes[UPLOAD_ID_BYTES];
     struct rt_buf id = {0};
     rt_machine_entropy(request->store->machine, bytes, sizeof(bytes));
@@ -132,12 +132,12 @@ static void upload_id_make(struct object_request *request) {
 
 // Cancels an upload. Blocks cannot be deleted, so an empty blob replaces them, unless the blob
 // exists, and that empty blob is then deleted.
-static void cancel_write(struct web_try *try) {
+static void cancel_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     if (try->step == 0) {
         list_of_blocks_set(try, 0);
-        web_header(try, "x-ms-blob-content-type", "application/octet-stream");
-        web_header(try, "If-None-Match", "*");
+        web_header_add(try, "x-ms-blob-content-type", "application/octet-stream");
+        web_header_add(try, "If-None-Match", "*");
         request_set(try, "PUT", request->key,
                     (struct parameter[PARAMETERS_MAX]){{"comp", "blocklist"}});
     } else {
@@ -145,13 +145,14 @@ static void cancel_write(struct web_try *try) {
     }
 }
 
-static void read_write(struct web_try *try) {
+static void read_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     if (request->verb == OBJECT_READ) {
         uint64_t last = request->offset + request->size - 1;
-        web_header(try, "x-ms-range",
-                   rt_arena_print(&try->arena, "bytes=%llu-%llu",
-                                  (unsigned long long)request->offset, (unsigned long long)last));
+        web_header_add(try, "x-ms-range",
+                       rt_arena_print(&try->arena, "bytes=%llu-%llu",
+                                      (unsigned long long)request->offset,
+                                      (unsigned long long)last));
         try->fetch.memory = request->memory;
         try->fetch.memory_size = request->size;
     }
@@ -159,7 +160,7 @@ static void read_write(struct web_try *try) {
                 (struct parameter[PARAMETERS_MAX]){{0}});
 }
 
-static void list_write(struct web_try *try) {
+static void list_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     const char *include = request->verb == OBJECT_LIST ? NULL : "uncommittedblobs";
     const char *after = request->after && request->after[0] ? request->after : NULL;
@@ -174,16 +175,16 @@ static void list_write(struct web_try *try) {
                                            {"restype", "container"}});
 }
 
-static bool azure_write(struct web_try *try) {
+static bool azure_request_build(struct web_try *try) {
     struct object_request *request = try->request;
     const struct parameter none[PARAMETERS_MAX] = {{0}};
     const struct parameter list[PARAMETERS_MAX] = {{"comp", "blocklist"}};
     switch (request->verb) {
-    case OBJECT_UPLOAD_START: upload_id_make(request); return false;
+    case OBJECT_UPLOAD_START: upload_id_generate(request); return false;
     case OBJECT_WRITE:
         try->fetch.body = request->body;
-        web_header(try, "x-ms-blob-type", "BlockBlob");
-        web_metadata_headers(try, "x-ms-meta-");
+        web_header_add(try, "x-ms-blob-type", "BlockBlob");
+        web_metadata_headers_add(try, "x-ms-meta-");
         request_set(try, "PUT", request->key, none);
         return true;
     case OBJECT_UPLOAD_PART:
@@ -194,16 +195,16 @@ static bool azure_write(struct web_try *try) {
         return true;
     case OBJECT_UPLOAD_FINISH:
         list_of_blocks_set(try, request->tag_count);
-        web_header(try, "x-ms-blob-content-type", "application/octet-stream");
-        web_metadata_headers(try, "x-ms-meta-");
+        web_header_add(try, "x-ms-blob-content-type", "application/octet-stream");
+        web_metadata_headers_add(try, "x-ms-meta-");
         request_set(try, "PUT", request->key, list);
         return true;
-    case OBJECT_UPLOAD_CANCEL: cancel_write(try); return true;
+    case OBJECT_UPLOAD_CANCEL: cancel_request_build(try); return true;
     case OBJECT_READ:
-    case OBJECT_LOOK: read_write(try); return true;
+    case OBJECT_LOOK: read_request_build(try); return true;
     case OBJECT_REMOVE: request_set(try, "DELETE", request->key, none); return true;
     case OBJECT_LIST:
-    case OBJECT_LIST_UPLOADS: list_write(try); return true;
+    case OBJECT_LIST_UPLOADS: list_request_build(try); return true;
     }
     return false;
 }
@@ -231,7 +232,7 @@ static rt_err error_read(struct web_try *try) {
     for (struct xml_leaf leaf; xml_next(&reader, &leaf);) {
         if (xml_is(leaf.name, "Code") && code.size == 0) try->code = leaf.text;
     }
-    return web_error_tell(try, errors);
+    return web_error_translate(try, errors);
 }
 
 // The properties of a blob are in an element inside that of the blob.
@@ -248,7 +249,7 @@ static void leaf_read(struct object_answer *answer, const struct xml_leaf *leaf)
 
 // Keeps the blobs of size 0: those without a committed block list have no size. Empty blobs are
 // kept too, which is harmless: canceling their upload changes nothing.
-static void uploads_keep(struct object_answer *answer) {
+static void uploads_filter(struct object_answer *answer) {
     size_t count = 0;
     for (size_t i = 0; i < answer->entry_count; i++) {
         if (answer->entries[i].size == 0) answer->entries[count++] = answer->entries[i];
@@ -256,15 +257,15 @@ static void uploads_keep(struct object_answer *answer) {
     answer->entry_count = count;
 }
 
-static rt_err list_read(struct web_try *try) {
+static rt_err list_reply_parse(struct web_try *try) {
     struct object_answer *answer = &try->request->answer;
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &answer->arena);
     for (struct xml_leaf leaf; xml_next(&reader, &leaf);) leaf_read(answer, &leaf);
-    if (try->request->verb == OBJECT_LIST_UPLOADS) uploads_keep(answer);
+    if (try->request->verb == OBJECT_LIST_UPLOADS) uploads_filter(answer);
     return web_page_check(try, &reader, xml_is(reader.root, "EnumerationResults"));
 }
 
-static rt_err azure_read(struct web_try *try, bool *again) {
+static rt_err azure_reply_parse(struct web_try *try, bool *again) {
     const struct object_request *request = try->request;
     int status = try->fetch.status;
     if (request->verb == OBJECT_READ && status == 416)
@@ -275,13 +276,14 @@ static rt_err azure_read(struct web_try *try, bool *again) {
     }
     if (status / 100 != 2) return error_read(try);
     if (request->verb == OBJECT_UPLOAD_PART) try->request->answer.tag = "";
-    if (request->verb == OBJECT_LIST || request->verb == OBJECT_LIST_UPLOADS) return list_read(try);
+    if (request->verb == OBJECT_LIST || request->verb == OBJECT_LIST_UPLOADS)
+        return list_reply_parse(try);
     if (request->verb != OBJECT_READ && request->verb != OBJECT_LOOK) return RT_OK;
     web_metadata_read(try);
     return web_content_read(try);
 }
 
-static const struct web_dialect dialect = {azure_write, azure_read};
+static const struct web_dialect dialect = {azure_request_build, azure_reply_parse};
 
 // THE DRIVER
 

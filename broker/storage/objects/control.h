@@ -21,6 +21,6 @@ struct object_mark {
 void object_store_mark(struct object_store *store, struct object_mark mark);
 
 // Ends the requests that are under way with RT_ECANCELED, later. The store stays open.
-void object_store_give_up(struct object_store *store);
+void object_store_cancel_all(struct object_store *store);
 
 #endif

@@ -7,7 +7,7 @@
 
 #define RENEW_BEFORE_MS (5 * 60 * UINT64_C(1000))
 
-static char *copy(const char *text) {
+static char *text_copy(const char *text) {
     return text && text[0] ? rt_strdup(text) : NULL;
 }
 
@@ -18,12 +18,12 @@ struct credentials *credentials_new(struct rt_loop *loop,
     credentials->loop = loop;
     credentials->machine = rt_loop_machine(loop);
     credentials->sources = sources;
-    credentials->key_id = copy(settings->key_id);
-    credentials->secret = copy(settings->secret);
-    credentials->role = copy(settings->role);
-    credentials->role_session = copy(settings->role_session);
-    credentials->region = copy(settings->region);
-    credentials->key_file = copy(settings->key_file);
+    credentials->key_id = text_copy(settings->key_id);
+    credentials->secret = text_copy(settings->secret);
+    credentials->role = text_copy(settings->role);
+    credentials->role_session = text_copy(settings->role_session);
+    credentials->region = text_copy(settings->region);
+    credentials->key_file = text_copy(settings->key_file);
     rt_list_init(&credentials->waiting);
     return credentials;
 }
@@ -57,7 +57,8 @@ static bool is_same(const char *a, const char *b) {
     return a && b ? strcmp(a, b) == 0 : a == b;
 }
 
-void credentials_doubt(struct credentials *credentials, const struct credential_keys *refused) {
+void credentials_mark_refused(struct credentials *credentials,
+                              const struct credential_keys *refused) {
     const struct credential_keys *keys = &credentials->keys;
     if (is_same(keys->key_id, refused->key_id) && is_same(keys->token, refused->token))
         credentials->is_doubted = true;
@@ -95,7 +96,7 @@ static void search_end(struct credentials *credentials, rt_err err) {
     }
 }
 
-static void source_next(struct credentials *credentials) {
+static void next_source_try(struct credentials *credentials) {
     const struct credential_source *source = credentials->sources[credentials->source];
     if (source) {
         source->look(credentials);
@@ -117,7 +118,7 @@ void credentials_found(struct credentials *credentials, rt_err err) {
         err = rt_why_set(&credentials->why, RT_EACCESS, "its source has no credentials");
     if (err == RT_ENOTFOUND) {
         credentials->source++;
-        source_next(credentials);
+        next_source_try(credentials);
         return;
     }
     bool is_given = credentials->source == 0;  // Pulsar assumes no role with keys of the settings
@@ -155,7 +156,7 @@ void credentials_get(struct credentials *credentials, struct credentials_wait *w
         (struct credential_role){.arn = credentials->role, .session = credentials->role_session};
     credentials->role_count = credentials->role ? 1 : 0;
     credential_keys_clear(&credentials->found);
-    source_next(credentials);
+    next_source_try(credentials);
 }
 
 // WHAT SOURCES USE
@@ -165,14 +166,14 @@ const char *credentials_environment(const struct credentials *credentials, const
     return value && value[0] ? value : NULL;
 }
 
-static void read_run(struct rt_work *work) {
+static void file_read_work(struct rt_work *work) {
     struct credentials *credentials = rt_container_of(work, struct credentials, work);
     credentials->read_err =
         rt_text_file_read_now(credentials->machine, credentials->path, CREDENTIALS_FILE_MAX,
                               &credentials->content, &credentials->why);
 }
 
-static void read_done(struct rt_work *work) {
+static void on_file_read(struct rt_work *work) {
     struct credentials *credentials = rt_container_of(work, struct credentials, work);
     credentials->file_read(credentials, credentials->read_err);
 }
@@ -181,7 +182,7 @@ void credentials_read_file(struct credentials *credentials, const char *path,
                            void (*then)(struct credentials *credentials, rt_err err)) {
     credentials->path = path;
     credentials->file_read = then;
-    rt_work_submit(&credentials->work, credentials->loop, read_run, read_done,
+    rt_work_submit(&credentials->work, credentials->loop, file_read_work, on_file_read,
                    "objects.credentials");
 }
 

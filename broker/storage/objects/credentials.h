@@ -50,7 +50,8 @@ void credentials_get(struct credentials *credentials, struct credentials_wait *w
 const struct credential_keys *credentials_keys(const struct credentials *credentials);
 // Reports that the store refused these keys. Unless they were replaced since, the next request
 // looks for new ones, and reuses these if it finds none.
-void credentials_doubt(struct credentials *credentials, const struct credential_keys *refused);
+void credentials_mark_refused(struct credentials *credentials,
+                              const struct credential_keys *refused);
 
 // SOURCES: NULL-terminated lists, in the order of the AWS libraries and of Pulsar.
 extern const struct credential_source *const credential_sources_aws[];

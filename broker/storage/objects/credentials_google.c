@@ -14,7 +14,7 @@ enum { LIFE_S = 3600, SERVICE_TIMEOUT_MS = 30000, LOCAL_TIMEOUT_MS = 2000 };
 
 // THE ANSWER of both services: {"access_token": "…", "expires_in": 3599}
 
-static void token_take(struct credentials *credentials) {
+static void token_parse(struct credentials *credentials) {
     struct credential_keys *found = &credentials->found;
     json_t *answer = NULL;
     rt_err err = rt_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL);
@@ -33,9 +33,9 @@ static void token_take(struct credentials *credentials) {
 
 // THE KEY OF A SERVICE ACCOUNT
 
-static void account_answered(struct credentials *credentials, rt_err err) {
+static void on_account_reply(struct credentials *credentials, rt_err err) {
     if (!err) {
-        token_take(credentials);
+        token_parse(credentials);
         return;
     }
     rt_fetch_fini(&credentials->fetch);
@@ -88,11 +88,11 @@ static rt_err account_send(struct credentials *credentials, const json_t *accoun
                           .body = rt_arena_copy(&credentials->arena, rt_buf_bytes(&form)),
                           .timeout_ms = SERVICE_TIMEOUT_MS};
     rt_buf_fini(&form);
-    credentials_send(credentials, account_answered);
+    credentials_send(credentials, on_account_reply);
     return RT_OK;
 }
 
-static void account_read(struct credentials *credentials, rt_err err) {
+static void on_account_file(struct credentials *credentials, rt_err err) {
     json_t *account = NULL;
     if (!err) {
         err = rt_json_parse(rt_buf_bytes(&credentials->content), &account, NULL);
@@ -107,11 +107,11 @@ static void account_read(struct credentials *credentials, rt_err err) {
     credentials_found(credentials, err == RT_ENOTFOUND ? RT_EACCESS : err);
 }
 
-static void look_account(struct credentials *credentials) {
+static void account_lookup(struct credentials *credentials) {
     const char *path = credentials->key_file;
     if (!path) path = credentials_environment(credentials, "GOOGLE_APPLICATION_CREDENTIALS");
     if (path) {
-        credentials_read_file(credentials, path, account_read);
+        credentials_read_file(credentials, path, on_account_file);
     } else {
         credentials_found(credentials, RT_ENOTFOUND);
     }
@@ -120,9 +120,9 @@ static void look_account(struct credentials *credentials) {
 // THE METADATA SERVICE. Its host name is unknown outside instances and pods, so a failure means
 // that there is no service, unless the service itself asks for a retry.
 
-static void instance_answered(struct credentials *credentials, rt_err err) {
+static void on_instance_reply(struct credentials *credentials, rt_err err) {
     if (!err) {
-        token_take(credentials);
+        token_parse(credentials);
         return;
     }
     rt_fetch_fini(&credentials->fetch);
@@ -130,7 +130,7 @@ static void instance_answered(struct credentials *credentials, rt_err err) {
     credentials_found(credentials, err == RT_EBUSY ? err : RT_ENOTFOUND);
 }
 
-static void look_instance(struct credentials *credentials) {
+static void instance_lookup(struct credentials *credentials) {
     const char *host = credentials_environment(credentials, "GCE_METADATA_HOST");
     const char *url = rt_arena_print(&credentials->arena, "http://%s" TOKEN_PATH,
                                      host ? host : "metadata.google.internal");
@@ -140,11 +140,11 @@ static void look_instance(struct credentials *credentials) {
                                            .header_count = 1,
                                            .timeout_ms = LOCAL_TIMEOUT_MS,
                                            .is_local = true};
-    credentials_send(credentials, instance_answered);
+    credentials_send(credentials, on_instance_reply);
 }
 
 const struct credential_source credential_source_google_account = {
     "the key file of a service account (gcsManagedLedgerOffloadServiceAccountKeyFile)",
-    look_account};
+    account_lookup};
 const struct credential_source credential_source_google_instance = {
-    "the service account of the instance or pod", look_instance};
+    "the service account of the instance or pod", instance_lookup};

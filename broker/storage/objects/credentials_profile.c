@@ -18,7 +18,7 @@ static struct profile profile_find(struct credentials *credentials, const char *
     return profile;
 }
 
-static void keys_use(struct credentials *credentials, const struct profile *profile) {
+static void keys_apply(struct credentials *credentials, const struct profile *profile) {
     if (profile->key_id && profile->secret) {
         credentials->found.key_id = rt_strdup(profile->key_id);
         credentials->found.secret = rt_strdup(profile->secret);
@@ -32,7 +32,7 @@ static void keys_use(struct credentials *credentials, const struct profile *prof
     }
 }
 
-static void source_use(struct credentials *credentials, const char *name) {
+static void named_source_lookup(struct credentials *credentials, const char *name) {
     if (text_equal(name, "Environment")) {
         credential_source_environment.look(credentials);
     } else if (text_equal(name, "EcsContainer")) {
@@ -59,15 +59,16 @@ static void roles_follow(struct credentials *credentials, struct profile profile
         if (credentials->role_count == CREDENTIALS_ROLES_MAX)
             return profile_fail(credentials, "too many roles, or a circle, up to ", role.arn);
         credentials->roles[credentials->role_count++] = role;
-        if (profile.credential_source) return source_use(credentials, profile.credential_source);
+        if (profile.credential_source)
+            return named_source_lookup(credentials, profile.credential_source);
         if (!source) return profile_fail(credentials, "a setting is missing: ", "source_profile");
         profile = profile_find(credentials, source);
         if (!profile.exists) return profile_fail(credentials, "there is no profile ", source);
     } while (profile.role && !profile.key_id);
-    keys_use(credentials, &profile);
+    keys_apply(credentials, &profile);
 }
 
-static void profile_use(struct credentials *credentials) {
+static void profile_apply(struct credentials *credentials) {
     const char *name = credentials_environment(credentials, "AWS_PROFILE");
     struct profile profile = profile_find(credentials, name ? name : "default");
     bool has_credentials = profile.key_id || profile.secret || profile.role || profile.unsupported;
@@ -80,7 +81,7 @@ static void profile_use(struct credentials *credentials) {
     } else if (profile.role) {
         roles_follow(credentials, profile);
     } else {
-        keys_use(credentials, &profile);
+        keys_apply(credentials, &profile);
     }
 }
 
@@ -103,7 +104,7 @@ static void file_read(struct credentials *credentials, const char *variable, con
 
 static void on_credentials_file(struct credentials *credentials, rt_err err) {
     if (err && err != RT_ENOTFOUND) return credentials_found(credentials, err);
-    profile_use(credentials);
+    profile_apply(credentials);
 }
 
 static void on_config_file(struct credentials *credentials, rt_err err) {
@@ -113,9 +114,9 @@ static void on_config_file(struct credentials *credentials, rt_err err) {
     file_read(credentials, "AWS_SHARED_CREDENTIALS_FILE", "credentials", on_credentials_file);
 }
 
-static void look_profile(struct credentials *credentials) {
+static void profile_lookup(struct credentials *credentials) {
     file_read(credentials, "AWS_CONFIG_FILE", "config", on_config_file);
 }
 
 const struct credential_source credential_source_profile = {"~/.aws/credentials and ~/.aws/config",
-                                                            look_profile};
+                                                            profile_lookup};

@@ -10,7 +10,7 @@
 
 enum { SERVICE_TIMEOUT_MS = 30000, LOCAL_TIMEOUT_MS = 2000 };
 
-static void keep(char **field, const char *text) {
+static void text_replace(char **field, const char *text) {
     rt_free(*field);
     *field = text && text[0] ? rt_strdup(text) : NULL;
 }
@@ -40,16 +40,16 @@ static void found_check(struct credentials *credentials, const char *from) {
 
 // THE SECURITY TOKEN SERVICE
 
-static void sts_answered(struct credentials *credentials, rt_err err) {
+static void on_sts_reply(struct credentials *credentials, rt_err err) {
     struct credential_keys *found = &credentials->found;
     const char *code = "";
     struct xml_reader reader =
         xml_reader_over(rt_buf_bytes(&credentials->fetch.answer), &credentials->arena);
     credential_keys_clear(found);
     for (struct xml_leaf leaf; xml_next(&reader, &leaf);) {
-        if (xml_is(leaf.name, "AccessKeyId")) keep(&found->key_id, leaf.text);
-        if (xml_is(leaf.name, "SecretAccessKey")) keep(&found->secret, leaf.text);
-        if (xml_is(leaf.name, "SessionToken")) keep(&found->token, leaf.text);
+        if (xml_is(leaf.name, "AccessKeyId")) text_replace(&found->key_id, leaf.text);
+        if (xml_is(leaf.name, "SecretAccessKey")) text_replace(&found->secret, leaf.text);
+        if (xml_is(leaf.name, "SessionToken")) text_replace(&found->token, leaf.text);
         if (xml_is(leaf.name, "Expiration")) found->expires_ms = text_parse_iso_time(leaf.text);
         if (xml_is(leaf.name, "Code")) code = leaf.text;
     }
@@ -66,7 +66,7 @@ static void sts_answered(struct credentials *credentials, rt_err err) {
 
 static void form_add(struct rt_buf *form, const char *name, const char *value) {
     rt_buf_print(form, "&%s=", name);
-    text_encode(form, value, false);
+    text_url_encode(form, value, false);
 }
 
 static const char *sts_region(const struct credentials *credentials) {
@@ -75,8 +75,8 @@ static const char *sts_region(const struct credentials *credentials) {
     return region && aws_region_is_valid(region) ? region : "us-east-1";
 }
 
-static void sts_set(struct credentials *credentials, const char *action,
-                    const struct credential_role *role, const char *web_token) {
+static void sts_request_build(struct credentials *credentials, const char *action,
+                              const struct credential_role *role, const char *web_token) {
     const char *url = credentials_environment(credentials, "AWS_ENDPOINT_URL_STS");
     const char *region = sts_region(credentials);
     if (!url) {
@@ -99,19 +99,19 @@ static void sts_set(struct credentials *credentials, const char *action,
 void credentials_assume_role(struct credentials *credentials, const struct credential_role *role) {
     const struct credential_keys *found = &credentials->found;
     struct rt_arena *arena = &credentials->arena;
-    sts_set(credentials, "AssumeRole", role, NULL);
+    sts_request_build(credentials, "AssumeRole", role, NULL);
     if (found->token) header_add(credentials, "x-amz-security-token", found->token);
     credentials->fetch.signature =
         (struct rt_fetch_signature){.key_id = rt_arena_text(arena, rt_bytes_of(found->key_id)),
                                     .secret = rt_arena_text(arena, rt_bytes_of(found->secret)),
                                     .region = sts_region(credentials),
                                     .service = "sts"};
-    credentials_send(credentials, sts_answered);
+    credentials_send(credentials, on_sts_reply);
 }
 
 // WEB IDENTITY: Kubernetes gives a pod a token in a file, which the service exchanges.
 
-static void identity_read(struct credentials *credentials, rt_err err) {
+static void on_identity_file(struct credentials *credentials, rt_err err) {
     if (err) {
         rt_why_prepend(&credentials->why, err, "%s",
                        credentials->profile ? "web_identity_token_file"
@@ -121,17 +121,17 @@ static void identity_read(struct credentials *credentials, rt_err err) {
     }
     char *token = (char *)credentials->content.data;
     token[strcspn(token, "\r\n")] = '\0';
-    sts_set(credentials, "AssumeRoleWithWebIdentity", &credentials->web_role, token);
-    credentials_send(credentials, sts_answered);
+    sts_request_build(credentials, "AssumeRoleWithWebIdentity", &credentials->web_role, token);
+    credentials_send(credentials, on_sts_reply);
 }
 
 void credentials_assume_web_role(struct credentials *credentials, const char *path,
                                  const struct credential_role *role) {
     credentials->web_role = *role;
-    credentials_read_file(credentials, path, identity_read);
+    credentials_read_file(credentials, path, on_identity_file);
 }
 
-static void look_web_identity(struct credentials *credentials) {
+static void web_identity_lookup(struct credentials *credentials) {
     const char *path = credentials_environment(credentials, "AWS_WEB_IDENTITY_TOKEN_FILE");
     const char *session = credentials_environment(credentials, "AWS_ROLE_SESSION_NAME");
     const struct credential_role role = {.arn =
@@ -145,27 +145,27 @@ static void look_web_identity(struct credentials *credentials) {
 }
 
 const struct credential_source credential_source_web_identity = {
-    "AWS_WEB_IDENTITY_TOKEN_FILE with AWS_ROLE_ARN", look_web_identity};
+    "AWS_WEB_IDENTITY_TOKEN_FILE with AWS_ROLE_ARN", web_identity_lookup};
 
 // THE AGENT OF A CONTAINER, and the format of its answers, which the metadata service has, too.
 
-static void json_answered(struct credentials *credentials, const char *from) {
+static void json_reply_parse(struct credentials *credentials, const char *from) {
     struct credential_keys *found = &credentials->found;
     json_t *answer = NULL;
     if (!rt_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL)) {
         const char *expires = json_string_value(json_object_get(answer, "Expiration"));
-        keep(&found->key_id, json_string_value(json_object_get(answer, "AccessKeyId")));
-        keep(&found->secret, json_string_value(json_object_get(answer, "SecretAccessKey")));
-        keep(&found->token, json_string_value(json_object_get(answer, "Token")));
+        text_replace(&found->key_id, json_string_value(json_object_get(answer, "AccessKeyId")));
+        text_replace(&found->secret, json_string_value(json_object_get(answer, "SecretAccessKey")));
+        text_replace(&found->token, json_string_value(json_object_get(answer, "Token")));
         found->expires_ms = expires ? text_parse_iso_time(expires) : 0;
     }
     json_decref(answer);
     found_check(credentials, from);
 }
 
-static void container_answered(struct credentials *credentials, rt_err err) {
+static void on_container_reply(struct credentials *credentials, rt_err err) {
     if (!err) {
-        json_answered(credentials, "the container's agent");
+        json_reply_parse(credentials, "the container's agent");
         return;
     }
     rt_fetch_fini(&credentials->fetch);
@@ -180,10 +180,10 @@ static void container_send(struct credentials *credentials, const char *token) {
     fetch_set(credentials, "GET", url, LOCAL_TIMEOUT_MS);
     credentials->fetch.is_local = true;
     if (token) header_add(credentials, "Authorization", token);
-    credentials_send(credentials, container_answered);
+    credentials_send(credentials, on_container_reply);
 }
 
-static void container_token_read(struct credentials *credentials, rt_err err) {
+static void on_container_token(struct credentials *credentials, rt_err err) {
     if (err) {
         rt_why_prepend(&credentials->why, err, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
         credentials_found(credentials, err == RT_ENOTFOUND ? RT_EACCESS : err);
@@ -194,14 +194,14 @@ static void container_token_read(struct credentials *credentials, rt_err err) {
     container_send(credentials, token);
 }
 
-static void look_container(struct credentials *credentials) {
+static void container_lookup(struct credentials *credentials) {
     const char *path =
         credentials_environment(credentials, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     if (!credentials_environment(credentials, "AWS_CONTAINER_CREDENTIALS_FULL_URI") &&
         !credentials_environment(credentials, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")) {
         credentials_found(credentials, RT_ENOTFOUND);
     } else if (path) {
-        credentials_read_file(credentials, path, container_token_read);
+        credentials_read_file(credentials, path, on_container_token);
     } else {
         container_send(credentials,
                        credentials_environment(credentials, "AWS_CONTAINER_AUTHORIZATION_TOKEN"));
@@ -209,7 +209,7 @@ static void look_container(struct credentials *credentials) {
 }
 
 const struct credential_source credential_source_container = {"the container's role",
-                                                              look_container};
+                                                              container_lookup};
 
 // THE METADATA SERVICE OF AN INSTANCE: a token, the name of the role, then its credentials. Outside
 // of instances nothing answers, so a failure before the role is known means that there is none,
@@ -233,7 +233,7 @@ static const char *answer_line(struct credentials *credentials) {
     return text;
 }
 
-static bool is_true(const struct credentials *credentials, const char *name) {
+static bool is_variable_true(const struct credentials *credentials, const char *name) {
     const char *value = credentials_environment(credentials, name);
     return value && text_equal(value, "true");
 }
@@ -252,39 +252,39 @@ static void instance_fail(struct credentials *credentials, rt_err err) {
     credentials_found(credentials, rt_why_prefix(&credentials->why, err, "the metadata service"));
 }
 
-static void instance_answered(struct credentials *credentials, rt_err err) {
+static void on_instance_reply(struct credentials *credentials, rt_err err) {
     if (err) {
         instance_fail(credentials, err);
     } else {
-        json_answered(credentials, "the metadata service");
+        json_reply_parse(credentials, "the metadata service");
     }
 }
 
-static void role_answered(struct credentials *credentials, rt_err err) {
+static void on_role_reply(struct credentials *credentials, rt_err err) {
     bool is_instance = credentials->instance_token && err != RT_EACCESS;
     if (err) {
         instance_fail(credentials, err == RT_EBUSY || is_instance ? err : RT_ENOTFOUND);
     } else {
-        instance_get(credentials, answer_line(credentials), instance_answered);
+        instance_get(credentials, answer_line(credentials), on_instance_reply);
     }
 }
 
 // Goes on without a token (IMDSv1) if none is to be had: old services and proxies such as kube2iam
 // have no tokens, and the token response does not reach a container if the instance's hop limit is
 // one.
-static void token_answered(struct credentials *credentials, rt_err err) {
+static void on_token_reply(struct credentials *credentials, rt_err err) {
     int status = credentials->fetch.status;
     bool has_no_tokens = status == 403 || status == 404 || status == 405 || err == RT_ETIMEDOUT;
-    if (err && (!has_no_tokens || is_true(credentials, "AWS_EC2_METADATA_V1_DISABLED"))) {
+    if (err && (!has_no_tokens || is_variable_true(credentials, "AWS_EC2_METADATA_V1_DISABLED"))) {
         instance_fail(credentials, err == RT_EBUSY ? err : RT_ENOTFOUND);
         return;
     }
     credentials->instance_token = err ? NULL : answer_line(credentials);
-    instance_get(credentials, "", role_answered);
+    instance_get(credentials, "", on_role_reply);
 }
 
-static void look_instance(struct credentials *credentials) {
-    if (is_true(credentials, "AWS_EC2_METADATA_DISABLED")) {
+static void instance_lookup(struct credentials *credentials) {
+    if (is_variable_true(credentials, "AWS_EC2_METADATA_DISABLED")) {
         credentials_found(credentials, RT_ENOTFOUND);
         return;
     }
@@ -292,7 +292,8 @@ static void look_instance(struct credentials *credentials) {
               LOCAL_TIMEOUT_MS);
     credentials->fetch.is_local = true;
     header_add(credentials, "X-aws-ec2-metadata-token-ttl-seconds", "21600");
-    credentials_send(credentials, token_answered);
+    credentials_send(credentials, on_token_reply);
 }
 
-const struct credential_source credential_source_instance = {"the instance's role", look_instance};
+const struct credential_source credential_source_instance = {"the instance's role",
+                                                             instance_lookup};

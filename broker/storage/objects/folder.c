@@ -53,7 +53,7 @@ static rt_err mark_search(struct folder_job *job, struct rt_file *file, size_t *
     return err;
 }
 
-static rt_err not_mounted(struct folder_job *job) {
+static rt_err not_mounted_error(struct folder_job *job) {
     if (job->mark.id)
         return rt_why_set(&job->request->why, RT_EUNREACHABLE,
                           "the share is not mounted: no file " MARK " has the line %s",
@@ -64,14 +64,14 @@ static rt_err not_mounted(struct folder_job *job) {
                       job->folder);
 }
 
-static rt_err interrupted(struct folder_job *job) {
+static rt_err interrupted_error(struct folder_job *job) {
     return rt_why_set(&job->request->why, RT_EUNREACHABLE,
                       "the share was not mounted for a moment, or has changed meanwhile");
 }
 
 // Finds out whether the marked folder has the file at `path`. The share may be mounted or unmounted
 // between two calls, so a single call checks both the file and the mark.
-static rt_err file_look(struct folder_job *job, const char *path, bool *exists) {
+static rt_err file_and_mark_check(struct folder_job *job, const char *path, bool *exists) {
     char text[MARK_MAX + 1] = {0};
     struct rt_dir_look look = {.dir = job->folder,
                                .name = path + strlen(job->folder) + 1,
@@ -83,14 +83,14 @@ static rt_err file_look(struct folder_job *job, const char *path, bool *exists) 
     if (err && err != RT_ENOTFOUND)
         return rt_why_set(&job->request->why, err, "cannot look for %s and " MARK ": %s", path,
                           rt_err_text(err));
-    if (err || (job->mark.id && !strstr(text, job->mark.id))) return not_mounted(job);
+    if (err || (job->mark.id && !strstr(text, job->mark.id))) return not_mounted_error(job);
     job->is_marked = true;
     return RT_OK;
 }
 
 static rt_err mark_check(struct folder_job *job) {
     bool exists;
-    return file_look(job, path_of(job, MARK), &exists);
+    return file_and_mark_check(job, path_of(job, MARK), &exists);
 }
 
 // Adds the id to the mark. Brokers that do this at the same time write the same line.
@@ -110,30 +110,30 @@ static rt_err mark_write(struct folder_job *job, bool creates) {
         RT_FILE_READ | RT_FILE_WRITE | (creates ? RT_FILE_CREATE | RT_FILE_EXISTING : 0);
     rt_err err =
         rt_file_open_now(job->machine, path_of(job, MARK), flags, &file, &job->request->why);
-    if (err == RT_ENOTFOUND && !creates) return not_mounted(job);
+    if (err == RT_ENOTFOUND && !creates) return not_mounted_error(job);
     if (err == RT_ENOTFOUND)
         return rt_why_set(&job->request->why, RT_EINVAL, "there is no folder %s", job->folder);
     if (err) return err;
     if (job->mark.id) err = mark_extend(job, file);
     rt_file_close_now(file);
     if (!err) err = rt_dir_sync_now(job->machine, job->folder);
-    if (err == RT_ENOTFOUND) return interrupted(job);
+    if (err == RT_ENOTFOUND) return interrupted_error(job);
     job->is_marked = !err;
     return err;
 }
 
-static rt_err mark_make(struct folder_job *job) {
+static rt_err mark_ensure(struct folder_job *job) {
     return job->is_marked || job->mark.id ? mark_check(job) : mark_write(job, true);
 }
 
 // Checks the result of a file operation on `path`. RT_ENOTFOUND is passed on only if the marked
 // folder lacks the file, since the operation may have seen the bare mount point.
-static rt_err missing(struct folder_job *job, const char *path, rt_err err) {
+static rt_err not_found_confirm(struct folder_job *job, const char *path, rt_err err) {
     bool exists;
     if (err != RT_ENOTFOUND) return err;
-    err = file_look(job, path, &exists);
+    err = file_and_mark_check(job, path, &exists);
     if (err) return err;
-    if (exists) return interrupted(job);
+    if (exists) return interrupted_error(job);
     return rt_why_set(&job->request->why, RT_ENOTFOUND, "there is no such object");
 }
 
@@ -141,8 +141,8 @@ static rt_err missing(struct folder_job *job, const char *path, rt_err err) {
 // under the share.
 static rt_err written_check(struct folder_job *job, const char *path) {
     bool exists;
-    rt_err err = file_look(job, path, &exists);
-    return err || exists ? err : interrupted(job);
+    rt_err err = file_and_mark_check(job, path, &exists);
+    return err || exists ? err : interrupted_error(job);
 }
 
 // WRITING
@@ -152,8 +152,8 @@ static rt_err file_fill(struct folder_job *job, const char *path, unsigned flags
     struct rt_file *file;
     struct rt_why *why = &job->request->why;
     rt_err err = rt_file_open_now(job->machine, path, RT_FILE_WRITE | flags, &file, why);
-    if (err == RT_ENOTFOUND && flags & RT_FILE_CREATE) return interrupted(job);
-    if (err) return missing(job, path, err);
+    if (err == RT_ENOTFOUND && flags & RT_FILE_CREATE) return interrupted_error(job);
+    if (err) return not_found_confirm(job, path, err);
     if (flags & RT_FILE_CREATE) err = rt_file_truncate_now(file, 0);
     if (!err && bytes.size > 0) err = rt_file_write_now(file, offset, bytes);
     if (!err) err = rt_file_sync_now(file);
@@ -176,9 +176,9 @@ static rt_err metadata_write(struct folder_job *job) {
     return err;
 }
 
-static rt_err unfinished_make(struct folder_job *job, struct rt_bytes bytes) {
+static rt_err unfinished_create(struct folder_job *job, struct rt_bytes bytes) {
     struct object_request *request = job->request;
-    rt_err err = mark_make(job);
+    rt_err err = mark_ensure(job);
     if (!err && strchr(request->key, '/'))
         err = rt_dir_create_now(job->machine, path_parent(job, request->key), &request->why);
     if (!err) err = metadata_write(job);
@@ -192,23 +192,23 @@ static rt_err unfinished_publish(struct folder_job *job) {
     rt_err err = written_check(job, path_beside(job, key, METADATA));
     if (err) return err;
     err = rt_path_rename_now(job->machine, unfinished, path_of(job, key));
-    if (err) return missing(job, unfinished, err);
+    if (err) return not_found_confirm(job, unfinished, err);
     err = rt_dir_sync_now(job->machine, path_parent(job, key));
-    if (err) return err == RT_ENOTFOUND ? interrupted(job) : err;
+    if (err) return err == RT_ENOTFOUND ? interrupted_error(job) : err;
     return written_check(job, path_of(job, key));
 }
 
 // Writers of one key share the unfinished file. If another one has renamed it, the request is
 // repeated.
 static rt_err write_run(struct folder_job *job) {
-    rt_err err = unfinished_make(job, job->request->body);
+    rt_err err = unfinished_create(job, job->request->body);
     if (!err) err = unfinished_publish(job);
-    return err == RT_ENOTFOUND ? interrupted(job) : err;
+    return err == RT_ENOTFOUND ? interrupted_error(job) : err;
 }
 
 static rt_err upload_start_run(struct folder_job *job) {
     job->request->answer.upload = "file";
-    return unfinished_make(job, (struct rt_bytes){0});
+    return unfinished_create(job, (struct rt_bytes){0});
 }
 
 static rt_err upload_part_run(struct folder_job *job) {
@@ -220,7 +220,7 @@ static rt_err upload_part_run(struct folder_job *job) {
 // REMOVING
 
 static rt_err file_remove(struct folder_job *job, const char *path) {
-    return missing(job, path, rt_path_remove_now(job->machine, path));
+    return not_found_confirm(job, path, rt_path_remove_now(job->machine, path));
 }
 
 static rt_err metadata_remove(struct folder_job *job) {
@@ -233,7 +233,7 @@ static rt_err upload_cancel_run(struct folder_job *job) {
     rt_err err = file_remove(job, path_beside(job, key, UNFINISHED));
     if (err && err != RT_ENOTFOUND) return err;
     bool exists;
-    rt_err rest = file_look(job, path_of(job, key), &exists);
+    rt_err rest = file_and_mark_check(job, path_of(job, key), &exists);
     if (!rest && !exists) rest = metadata_remove(job);
     return rest ? rest : err;
 }
@@ -253,7 +253,7 @@ static rt_err metadata_text(struct folder_job *job, const char *key, char **text
     *text = NULL;
     const char *path = path_beside(job, key, METADATA);
     rt_err err = rt_file_open_now(job->machine, path, RT_FILE_READ, &file, NULL);
-    if (err) return missing(job, path, err);
+    if (err) return not_found_confirm(job, path, err);
     job->is_marked = true;  // only a marked folder gets such files
     char memory[2 * OBJECT_METADATA_MAX];
     size_t size;
@@ -287,7 +287,7 @@ static rt_err content_read(struct folder_job *job) {
     struct rt_file *file;
     const char *path = path_of(job, request->key);
     rt_err err = rt_file_open_now(job->machine, path, RT_FILE_READ, &file, &request->why);
-    if (err) return missing(job, path, err);
+    if (err) return not_found_confirm(job, path, err);
     struct object_answer *answer = &request->answer;
     err = rt_file_size_now(file, &answer->object_size);
     if (!err && request->verb == OBJECT_READ && request->offset < answer->object_size) {
@@ -322,7 +322,7 @@ struct page {
     bool more;
 };
 
-static size_t page_place(const struct page *page, const char *key) {
+static size_t page_lower_bound(const struct page *page, const char *key) {
     size_t low = 0, high = page->count;
     while (low < high) {
         size_t middle = (low + high) / 2;
@@ -339,7 +339,7 @@ static void page_add(struct page *page, const char *key, uint64_t size) {
     const struct object_request *request = page->job->request;
     if (strncmp(key, request->key, strlen(request->key)) != 0) return;
     if (request->after && strcmp(key, request->after) <= 0) return;
-    size_t at = page_place(page, key);
+    size_t at = page_lower_bound(page, key);
     if (page->count == OBJECT_LIST_PAGE) {
         page->more = true;
         if (at == page->count) return;
@@ -377,10 +377,11 @@ static rt_err folder_walk(struct page *page, const char *key, unsigned depth) {
     struct folder_job *job = page->job;
     struct rt_dir_listing listing;
     rt_err err = rt_dir_list_now(job->machine, path_of(job, key), &listing, &job->request->why);
-    if (depth > 0) err = missing(job, path_of(job, key), err);
-    if (err == RT_ENOTFOUND) return depth > 0 ? RT_OK : interrupted(job);  // removed meanwhile
+    if (depth > 0) err = not_found_confirm(job, path_of(job, key), err);
+    if (err == RT_ENOTFOUND)
+        return depth > 0 ? RT_OK : interrupted_error(job);  // removed meanwhile
     if (err) return err;
-    if (depth == 0 && !has_mark(&listing)) err = interrupted(job);
+    if (depth == 0 && !has_mark(&listing)) err = interrupted_error(job);
     for (size_t i = 0; i < listing.count && !err; i++) {
         const struct rt_dir_entry *entry = &listing.entries[i];
         if (entry->is_dir) {
@@ -402,7 +403,7 @@ static rt_err upload_find(struct page *page) {
     struct folder_job *job = page->job;
     const char *key = job->request->key;
     bool exists;
-    rt_err err = file_look(job, path_beside(job, key, UNFINISHED), &exists);
+    rt_err err = file_and_mark_check(job, path_beside(job, key, UNFINISHED), &exists);
     if (!err && exists)
         page_add(page, rt_arena_text(&job->request->answer.arena, rt_bytes_of(key)), 0);
     return err;

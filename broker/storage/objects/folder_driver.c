@@ -72,16 +72,16 @@ static void operands_copy(struct call *call) {
         .size = from->size};
 }
 
-static void call_run(struct rt_work *work) {
+static void call_perform(struct rt_work *work) {
     struct call *call = rt_container_of(work, struct call, work);
     struct rt_why *why = &call->own.why;
     call->err = folder_perform(&call->job);
     if (call->err && !why->text[0]) rt_why_write(why, "%s", rt_err_text(call->err));
 }
 
-static void call_done(struct rt_work *work);
+static void on_call_done(struct rt_work *work);
 
-static void calls_run(struct folder *folder, struct rt_loop *loop) {
+static void waiting_calls_start(struct folder *folder, struct rt_loop *loop) {
     while (folder->running < CALLS_MAX && !rt_list_is_empty(&folder->waiting)) {
         struct call *call = rt_container_of(rt_list_pop_front(&folder->waiting), struct call, link);
         folder->running++;
@@ -93,11 +93,11 @@ static void calls_run(struct folder *folder, struct rt_loop *loop) {
                                         .mark = {folder->mark_id, folder->marking},
                                         .is_marked = folder->is_marked};
         rt_timer_after(&call->timer, folder->timeout_ns);
-        rt_work_submit_detached(&call->work, loop, call_run, call_done, "objects.folder");
+        rt_work_submit_detached(&call->work, loop, call_perform, on_call_done, "objects.folder");
     }
 }
 
-static void answer_take(struct object_request *request, struct object_request *own) {
+static void answer_move(struct object_request *request, struct object_request *own) {
     object_request_fini(request);
     request->answer = own->answer;
     request->why = own->why;
@@ -105,7 +105,7 @@ static void answer_take(struct object_request *request, struct object_request *o
     own->answer = (struct object_answer){0};
 }
 
-static void call_done(struct rt_work *work) {
+static void on_call_done(struct rt_work *work) {
     struct call *call = rt_container_of(work, struct call, work);
     struct folder *folder = call->folder;
     struct object_request *request = call->request;
@@ -114,10 +114,10 @@ static void call_done(struct rt_work *work) {
     folder->is_marked |= call->job.is_marked;
     folder->running--;
     folder->hanging -= !request;
-    if (request) answer_take(request, &call->own);
+    if (request) answer_move(request, &call->own);
     call_free(call);
     if (folder->is_closed && !folder->running) return folder_free(folder);
-    calls_run(folder, loop);
+    waiting_calls_start(folder, loop);
     if (request) object_request_answered(request, err);
 }
 
@@ -159,7 +159,7 @@ static void folder_send(struct object_request *request) {
     rt_timer_init(&call->timer, loop, on_timeout, "objects.folder");
     rt_list_push_back(&folder->waiting, &call->link);
     if (folder->hanging == CALLS_MAX) rt_timer_after(&call->timer, 0);
-    calls_run(folder, loop);
+    waiting_calls_start(folder, loop);
 }
 
 static void folder_cancel(struct object_request *request) {

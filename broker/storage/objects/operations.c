@@ -22,7 +22,7 @@ static void request_free(struct object_request *request) {
 
 // GET
 
-static void got(struct object_request *request, rt_err err) {
+static void on_get_done(struct object_request *request, rt_err err) {
     struct object_get *get = request->owner;
     if (err) {
         rt_slice_drop(&get->data);
@@ -50,7 +50,7 @@ void object_get(struct object_store *store, struct object_get *get) {
         request->offset = get->offset;
         request->size = get->size;
     }
-    request->done = got;
+    request->done = on_get_done;
     object_request_start(request);
 }
 
@@ -98,7 +98,7 @@ static void request_renew(struct object_removal *removal, struct object_request 
                                        .key = delete->keys[delete->deleted]};
 }
 
-static void removed(struct object_request *request, rt_err err) {
+static void on_removed(struct object_request *request, rt_err err) {
     struct object_removal *removal = request->owner;
     if (err && err != RT_ENOTFOUND) {
         delete_end(removal, err, &request->why);
@@ -108,25 +108,25 @@ static void removed(struct object_request *request, rt_err err) {
     delete_next(removal);
 }
 
-static void upload_next(struct object_removal *removal);
+static void next_upload_cancel(struct object_removal *removal);
 static void uploads_list(struct object_removal *removal, const char *after);
 
-static void upload_removed(struct object_request *request, rt_err err) {
+static void on_upload_removed(struct object_request *request, rt_err err) {
     struct object_removal *removal = request->owner;
     if (err && err != RT_ENOTFOUND) {
         delete_end(removal, err, &request->why);
     } else {
-        upload_next(removal);
+        next_upload_cancel(removal);
     }
 }
 
 // The listing has the uploads of all keys that start with this one.
-static void upload_next(struct object_removal *removal) {
+static void next_upload_cancel(struct object_removal *removal) {
     const struct object_answer *answer = &removal->listing.answer;
     while (removal->upload < answer->entry_count) {
         size_t i = removal->upload++;
         if (strcmp(answer->entries[i].key, removal->listing.key) != 0) continue;
-        request_renew(removal, &removal->request, OBJECT_UPLOAD_CANCEL, upload_removed);
+        request_renew(removal, &removal->request, OBJECT_UPLOAD_CANCEL, on_upload_removed);
         removal->request.upload = answer->upload_ids[i];
         object_request_start(&removal->request);
         return;
@@ -135,17 +135,17 @@ static void upload_next(struct object_removal *removal) {
         uploads_list(removal, answer->next);
         return;
     }
-    request_renew(removal, &removal->request, OBJECT_REMOVE, removed);
+    request_renew(removal, &removal->request, OBJECT_REMOVE, on_removed);
     object_request_start(&removal->request);
 }
 
-static void uploads_listed(struct object_request *request, rt_err err) {
+static void on_uploads_listed(struct object_request *request, rt_err err) {
     struct object_removal *removal = request->owner;
     removal->upload = 0;
     if (err) {
         delete_end(removal, err, &request->why);
     } else {
-        upload_next(removal);
+        next_upload_cancel(removal);
     }
 }
 
@@ -153,7 +153,7 @@ static void uploads_list(struct object_removal *removal, const char *after) {
     char *copy = after ? rt_strdup(after) : NULL;  // `after` belongs to the listing before
     rt_free(removal->after);
     removal->after = copy;
-    request_renew(removal, &removal->listing, OBJECT_LIST_UPLOADS, uploads_listed);
+    request_renew(removal, &removal->listing, OBJECT_LIST_UPLOADS, on_uploads_listed);
     removal->listing.after = copy;
     removal->listing.is_one = true;
     object_request_start(&removal->listing);
@@ -165,7 +165,7 @@ static void delete_next(struct object_removal *removal) {
     } else if (removal->delete->uploads) {
         uploads_list(removal, NULL);
     } else {
-        request_renew(removal, &removal->request, OBJECT_REMOVE, removed);
+        request_renew(removal, &removal->request, OBJECT_REMOVE, on_removed);
         object_request_start(&removal->request);
     }
 }
@@ -182,7 +182,7 @@ void object_delete(struct object_store *store, struct object_delete *delete) {
 
 // LIST
 
-static void listed(struct object_request *request, rt_err err) {
+static void on_listed(struct object_request *request, rt_err err) {
     struct object_list *list = request->owner;
     list->why = request->why;
     list->entries = request->answer.entries;
@@ -197,7 +197,7 @@ void object_list(struct object_store *store, struct object_list *list) {
     struct object_request *request =
         request_new(store, verb, list->prefix ? list->prefix : "", list);
     request->after = list->after;
-    request->done = listed;
+    request->done = on_listed;
     list->request = request;
     object_request_start(request);
 }

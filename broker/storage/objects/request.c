@@ -43,12 +43,12 @@ static const char *verb_text(enum object_verb verb) {
     return "";
 }
 
-static bool may_pass(rt_err err) {
+static bool is_transient(rt_err err) {
     return err == RT_EUNREACHABLE || err == RT_ETIMEDOUT || err == RT_ERESET ||
            err == RT_EREFUSED || err == RT_EBUSY || err == RT_ECLOSED || err == RT_EIO;
 }
 
-void object_store_settle(struct object_store *store) {
+void object_store_close_if_idle(struct object_store *store) {
     if (!store->closed || store->busy > 0 || !rt_list_is_empty(&store->requests)) return;
     struct rt_task *closed = store->closed;
     struct rt_loop *loop = store->loop;
@@ -61,7 +61,7 @@ void object_store_settle(struct object_store *store) {
 static void request_end(struct object_request *request, rt_err err) {
     struct object_store *store = request->store;
     rt_list_remove(&request->link);
-    if (may_pass(err)) err = RT_EUNREACHABLE;
+    if (is_transient(err)) err = RT_EUNREACHABLE;
     if (err) {
         rt_why_prepend(&request->why, err, "%s: %s %s/%s", store->driver->name,
                        verb_text(request->verb), store->bucket, request->key ? request->key : "");
@@ -69,7 +69,7 @@ static void request_end(struct object_request *request, rt_err err) {
     store->busy++;  // `done` may close the store
     request->done(request, err);
     store->busy--;
-    object_store_settle(store);
+    object_store_close_if_idle(store);
 }
 
 static void request_send(struct object_request *request) {
@@ -124,8 +124,8 @@ void object_request_answered(struct object_request *request, rt_err err) {
     request->sending = false;
     if (err && request->canceled) err = RT_ECANCELED;
     uint64_t pause_ns =
-        may_pass(err) ? rt_retry_ns(request->store->loop, RT_RETRY_SHORT, request->tries) : 0;
-    if (!may_pass(err) || request->store->closed ||
+        is_transient(err) ? rt_retry_ns(request->store->loop, RT_RETRY_SHORT, request->tries) : 0;
+    if (!is_transient(err) || request->store->closed ||
         is_timed_out(request, rt_loop_now(loop) + pause_ns)) {
         request_end(request, err);
         return;

@@ -12,12 +12,12 @@
 #include "broker/storage/objects/web.h"
 #include "broker/storage/objects/xml.h"
 
-static const char *given(const char *text) {
+static const char *non_empty(const char *text) {
     return text && text[0] ? text : NULL;
 }
 
 static const char *environment(const struct object_store *store, const char *name) {
-    return given(rt_machine_environment(store->machine, name));
+    return non_empty(rt_machine_environment(store->machine, name));
 }
 
 // REQUESTS
@@ -31,19 +31,19 @@ static void url_set(struct web_try *try, const char *key, const struct parameter
                     size_t count) {
     struct rt_buf url = {0};
     rt_buf_print(&url, "%s/", try->web->url);
-    text_encode(&url, key, true);
+    text_url_encode(&url, key, true);
     char mark = '?';
     for (size_t i = 0; i < count; i++) {
         if (!parameters[i].value) continue;
         rt_buf_print(&url, "%c%s=", mark, parameters[i].name);
-        text_encode(&url, parameters[i].value, false);
+        text_url_encode(&url, parameters[i].value, false);
         mark = '&';
     }
     try->fetch.url = rt_arena_text(&try->arena, rt_buf_bytes(&url));
     rt_buf_fini(&url);
 }
 
-static void read_write(struct web_try *try) {
+static void read_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     bool looks = request->verb == OBJECT_LOOK;
     url_set(try, request->key, NULL, 0);
@@ -53,14 +53,14 @@ static void read_write(struct web_try *try) {
         return;
     }
     uint64_t last = request->offset + (looks ? 1 : request->size) - 1;
-    web_header(try, "Range",
-               rt_arena_print(&try->arena, "bytes=%llu-%llu", (unsigned long long)request->offset,
-                              (unsigned long long)last));
+    web_header_add(try, "Range",
+                   rt_arena_print(&try->arena, "bytes=%llu-%llu",
+                                  (unsigned long long)request->offset, (unsigned long long)last));
     try->fetch.memory = looks ? rt_arena_alloc(&try->arena, 1) : request->memory;
     try->fetch.memory_size = looks ? 1 : request->size;
 }
 
-static void finish_write(struct web_try *try) {
+static void finish_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     struct rt_buf list = {0};
     rt_buf_print(&list, "<CompleteMultipartUpload>");
@@ -74,35 +74,35 @@ static void finish_write(struct web_try *try) {
     rt_buf_fini(&list);
     url_set(try, request->key, &(struct parameter){"uploadId", request->upload}, 1);
     try->fetch.method = "POST";
-    web_header(try, "Content-Type", "application/xml");
+    web_header_add(try, "Content-Type", "application/xml");
 }
 
-static void write_write(struct web_try *try) {
+static void write_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     bool starts = request->verb == OBJECT_UPLOAD_START;
     url_set(try, request->key, &(struct parameter){"uploads", ""}, starts ? 1 : 0);
     try->fetch.method = starts ? "POST" : "PUT";
     try->fetch.body = request->body;
-    web_header(try, "Content-Type", "application/octet-stream");
+    web_header_add(try, "Content-Type", "application/octet-stream");
     // Google expects its own header prefix in requests that lack an Amazon-style signature.
-    web_metadata_headers(try, try->keys.key_id ? "x-amz-meta-" : "x-goog-meta-");
+    web_metadata_headers_add(try, try->keys.key_id ? "x-amz-meta-" : "x-goog-meta-");
 }
 
-static void part_write(struct web_try *try) {
+static void part_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     const char *number = rt_arena_print(&try->arena, "%u", request->part);
     const struct parameter parameters[] = {{"partNumber", number}, {"uploadId", request->upload}};
     url_set(try, request->key, parameters, 2);
     try->fetch.method = "PUT";
     try->fetch.body = request->body;
-    web_header(try, "Content-Type", "application/octet-stream");
+    web_header_add(try, "Content-Type", "application/octet-stream");
 }
 
 // Writes a list request. Its continuation is a token for objects; for uploads it is a key, a line
 // break and an upload id.
-static void list_write(struct web_try *try) {
+static void list_request_build(struct web_try *try) {
     const struct object_request *request = try->request;
-    const char *after = given(request->after), *prefix = given(request->key);
+    const char *after = non_empty(request->after), *prefix = non_empty(request->key);
     if (request->verb == OBJECT_LIST) {
         const struct parameter parameters[] = {
             {"continuation-token", after}, {"list-type", "2"}, {"prefix", prefix}};
@@ -111,26 +111,27 @@ static void list_write(struct web_try *try) {
         const char *line = after ? strchr(after, '\n') : NULL;
         const char *key =
             line ? rt_arena_text(&try->arena, RT_BYTES(after, (size_t)(line - after))) : after;
-        const struct parameter parameters[] = {{"key-marker", key},
-                                               {"prefix", prefix},
-                                               {"upload-id-marker", line ? given(line + 1) : NULL},
-                                               {"uploads", ""}};
+        const struct parameter parameters[] = {
+            {"key-marker", key},
+            {"prefix", prefix},
+            {"upload-id-marker", line ? non_empty(line + 1) : NULL},
+            {"uploads", ""}};
         url_set(try, "", parameters, 4);
     }
     try->fetch.method = "GET";
 }
 
-static void request_write(struct web_try *try) {
+static void request_build(struct web_try *try) {
     const struct object_request *request = try->request;
     switch (request->verb) {
     case OBJECT_WRITE:
-    case OBJECT_UPLOAD_START: write_write(try); break;
-    case OBJECT_UPLOAD_PART: part_write(try); break;
-    case OBJECT_UPLOAD_FINISH: finish_write(try); break;
+    case OBJECT_UPLOAD_START: write_request_build(try); break;
+    case OBJECT_UPLOAD_PART: part_request_build(try); break;
+    case OBJECT_UPLOAD_FINISH: finish_request_build(try); break;
     case OBJECT_READ:
-    case OBJECT_LOOK: read_write(try); break;
+    case OBJECT_LOOK: read_request_build(try); break;
     case OBJECT_LIST:
-    case OBJECT_LIST_UPLOADS: list_write(try); break;
+    case OBJECT_LIST_UPLOADS: list_request_build(try); break;
     case OBJECT_UPLOAD_CANCEL:
     case OBJECT_REMOVE:
         url_set(try, request->key, &(struct parameter){"uploadId", request->upload}, 1);
@@ -139,16 +140,16 @@ static void request_write(struct web_try *try) {
     }
 }
 
-static bool s3_write(struct web_try *try) {
-    request_write(try);
-    if (try->body_md5) web_header(try, "Content-MD5", try->body_md5);
+static bool s3_request_build(struct web_try *try) {
+    request_build(try);
+    if (try->body_md5) web_header_add(try, "Content-MD5", try->body_md5);
     try->fetch.tls.authorities = environment(try->request->store, "AWS_CA_BUNDLE");
     const struct credential_keys *keys = &try->keys;
     if (!keys->key_id) {
-        web_header(try, "Authorization", rt_arena_print(&try->arena, "Bearer %s", keys->token));
+        web_header_add(try, "Authorization", rt_arena_print(&try->arena, "Bearer %s", keys->token));
         return true;
     }
-    if (keys->token) web_header(try, "x-amz-security-token", keys->token);
+    if (keys->token) web_header_add(try, "x-amz-security-token", keys->token);
     const char *region = try->web->region ? try->web->region : "us-east-1";
     try->fetch.signature = (struct rt_fetch_signature){
         keys->key_id, keys->secret, rt_arena_text(&try->arena, rt_bytes_of(region)), "s3"};
@@ -208,29 +209,29 @@ static rt_err error_read(struct web_try *try, bool *again) {
         region_learn(try, region);
         *again = try->moves != try->web->moves;  // also if another request has learned it
     }
-    return web_error_tell(try, errors);
+    return web_error_translate(try, errors);
 }
 
 // ANSWERS
 
-static rt_err incomplete(struct web_try *try) {
+static rt_err incomplete_error(struct web_try *try) {
     return rt_why_set(&try->request->why, RT_ERESET, "the answer is incomplete");
 }
 
-static rt_err start_read(struct web_try *try) {
+static rt_err start_reply_parse(struct web_try *try) {
     struct object_answer *answer = &try->request->answer;
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &answer->arena);
     for (struct xml_leaf leaf; xml_next(&reader, &leaf);) {
         if (xml_is(leaf.name, "UploadId")) answer->upload = leaf.text;
     }
-    return given(answer->upload) && !reader.failed ? RT_OK : incomplete(try);
+    return non_empty(answer->upload) && !reader.failed ? RT_OK : incomplete_error(try);
 }
 
-static rt_err part_read(struct web_try *try) {
+static rt_err part_reply_parse(struct web_try *try) {
     struct object_answer *answer = &try->request->answer;
     struct rt_bytes tag = rt_fetch_field(&try->fetch, "etag");
     answer->tag = rt_arena_text(&answer->arena, tag);
-    return tag.size ? RT_OK : incomplete(try);
+    return tag.size ? RT_OK : incomplete_error(try);
 }
 
 // Whether the response is an error. The store may begin a response before it knows the outcome, so
@@ -243,10 +244,10 @@ static bool is_error(struct web_try *try) {
     return has_error;
 }
 
-static rt_err finish_read(struct web_try *try) {
+static rt_err finish_reply_parse(struct web_try *try) {
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &try->arena);
     bool is_finished = xml_is(reader.root, "CompleteMultipartUploadResult");
-    return is_finished && !reader.failed ? RT_OK : incomplete(try);
+    return is_finished && !reader.failed ? RT_OK : incomplete_error(try);
 }
 
 struct listing {
@@ -295,12 +296,12 @@ static void leaf_read(struct listing *listing, const struct xml_leaf *leaf) {
     }
 }
 
-static rt_err list_read(struct web_try *try) {
+static rt_err list_reply_parse(struct web_try *try) {
     struct object_answer *answer = &try->request->answer;
     struct listing listing = {.answer = answer};
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &answer->arena);
     for (struct xml_leaf leaf; xml_next(&reader, &leaf);) leaf_read(&listing, &leaf);
-    if (listing.is_cut && !given(listing.next)) return incomplete(try);
+    if (listing.is_cut && !non_empty(listing.next)) return incomplete_error(try);
     if (listing.is_cut) {
         answer->next = try->request->verb == OBJECT_LIST
                            ? listing.next
@@ -316,7 +317,7 @@ static rt_err content_read(struct web_try *try) {
     return web_content_read(try);
 }
 
-static rt_err s3_read(struct web_try *try, bool *again) {
+static rt_err s3_reply_parse(struct web_try *try, bool *again) {
     const struct object_request *request = try->request;
     int status = try->fetch.status;
     bool reads = request->verb == OBJECT_READ || request->verb == OBJECT_LOOK;
@@ -326,13 +327,13 @@ static rt_err s3_read(struct web_try *try, bool *again) {
     }
     if (is_error(try)) return error_read(try, again);
     switch (request->verb) {
-    case OBJECT_UPLOAD_START: return start_read(try);
-    case OBJECT_UPLOAD_PART: return part_read(try);
-    case OBJECT_UPLOAD_FINISH: return finish_read(try);
+    case OBJECT_UPLOAD_START: return start_reply_parse(try);
+    case OBJECT_UPLOAD_PART: return part_reply_parse(try);
+    case OBJECT_UPLOAD_FINISH: return finish_reply_parse(try);
     case OBJECT_READ:
     case OBJECT_LOOK: return content_read(try);
     case OBJECT_LIST:
-    case OBJECT_LIST_UPLOADS: return list_read(try);
+    case OBJECT_LIST_UPLOADS: return list_reply_parse(try);
     case OBJECT_WRITE:
     case OBJECT_UPLOAD_CANCEL:
     case OBJECT_REMOVE: return RT_OK;
@@ -340,7 +341,7 @@ static rt_err s3_read(struct web_try *try, bool *again) {
     return RT_OK;
 }
 
-static const struct web_dialect dialect = {s3_write, s3_read};
+static const struct web_dialect dialect = {s3_request_build, s3_reply_parse};
 
 // DRIVERS
 
@@ -353,7 +354,7 @@ static bool is_bucket_in_host(const struct object_store *store,
 
 static rt_err aws_open(struct object_store *store, const struct object_store_settings *settings,
                        struct rt_why *why) {
-    const char *region = given(settings->region), *endpoint = given(settings->endpoint);
+    const char *region = non_empty(settings->region), *endpoint = non_empty(settings->endpoint);
     if (!region) region = environment(store, "AWS_REGION");
     if (!region) region = environment(store, "AWS_DEFAULT_REGION");
     if (!endpoint) endpoint = environment(store, "AWS_ENDPOINT_URL_S3");
@@ -380,12 +381,12 @@ static rt_err aws_open(struct object_store *store, const struct object_store_set
 
 static rt_err compatible_open(struct object_store *store,
                               const struct object_store_settings *settings, struct rt_why *why) {
-    if (!given(settings->endpoint)) return rt_why_set(why, RT_EINVAL, "no endpoint is set");
+    if (!non_empty(settings->endpoint)) return rt_why_set(why, RT_EINVAL, "no endpoint is set");
     bool is_aliyun = store->driver == &object_driver_aliyun;  // which knows no bucket in the path
     const struct web_options options = {
         .dialect = &dialect,
         .endpoint = settings->endpoint,
-        .region = given(settings->region),
+        .region = non_empty(settings->region),
         .bucket_in_host = is_bucket_in_host(store, settings) || is_aliyun,
         .sources = is_aliyun ? credential_sources_aliyun : credential_sources_s3};
     return web_open(store, settings, &options, why);
@@ -394,7 +395,7 @@ static rt_err compatible_open(struct object_store *store,
 // Google's store speaks the protocol of Amazon's, with keys of its own (HMAC) or with tokens.
 static rt_err google_open(struct object_store *store, const struct object_store_settings *settings,
                           struct rt_why *why) {
-    const char *endpoint = given(settings->endpoint);
+    const char *endpoint = non_empty(settings->endpoint);
     const struct web_options options = {.dialect = &dialect,
                                         .endpoint =
                                             endpoint ? endpoint : "https://storage.googleapis.com",

@@ -47,7 +47,7 @@ rt_err object_store_open(struct rt_loop *loop, const struct object_store_setting
     return RT_OK;
 }
 
-void object_store_give_up(struct object_store *store) {
+void object_store_cancel_all(struct object_store *store) {
     rt_list_each_safe (link, &store->requests) {
         struct object_request *request = rt_container_of(link, struct object_request, link);
         if (!request->canceled) object_request_cancel(request);
@@ -60,5 +60,5 @@ void object_store_close(struct object_store *store, struct rt_task *closed) {
     rt_list_each_safe (link, &store->requests) {
         object_request_cancel(rt_container_of(link, struct object_request, link));
     }
-    object_store_settle(store);
+    object_store_close_if_idle(store);
 }

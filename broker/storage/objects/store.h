@@ -112,6 +112,6 @@ void object_request_answered(struct object_request *request, rt_err err);
 bool object_key_is_valid(const char *key);
 
 // Posts `closed` if the store is closing and idle.
-void object_store_settle(struct object_store *store);
+void object_store_close_if_idle(struct object_store *store);
 
 #endif

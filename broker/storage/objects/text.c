@@ -7,7 +7,7 @@ static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 static const char weekdays[] = "ThuFriSatSunMonTueWed";  // 1970 began on a Thursday
 enum { MS = 1000, DAY_S = 86400, YEAR_MIN = 1970, YEAR_MAX = 9999 };
 
-void text_encode(struct rt_buf *out, const char *text, bool has_slashes) {
+void text_url_encode(struct rt_buf *out, const char *text, bool has_slashes) {
     for (; *text; text++) {
         char c = *text;
         bool is_plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||

@@ -6,7 +6,7 @@
 
 // Percent-encodes all bytes but letters, digits and "-._~", as signatures need it. has_slashes: the
 // text is a path, whose slashes stay.
-void text_encode(struct rt_buf *out, const char *text, bool has_slashes);
+void text_url_encode(struct rt_buf *out, const char *text, bool has_slashes);
 void text_print_hex(struct rt_buf *out, struct rt_bytes bytes);
 
 // Whether the text can stand in the name of a host without changing what follows it: letters,

@@ -105,7 +105,7 @@ static void control_send(struct object_upload *upload, enum object_verb verb,
     object_request_start(&upload->control);
 }
 
-static void upload_started(struct object_request *request, rt_err err) {
+static void on_upload_started(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     upload->is_controlling = false;
     if (err) {
@@ -116,7 +116,7 @@ static void upload_started(struct object_request *request, rt_err err) {
     upload_advance(upload);
 }
 
-static void part_sent(struct object_request *request, rt_err err) {
+static void on_part_sent(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     struct part *part = rt_container_of(request, struct part, request);
     part->sending = false;
@@ -136,7 +136,7 @@ static void part_send(struct object_upload *upload, struct part *part) {
     object_request_fini(&part->request);
     part->request = (struct object_request){.store = upload->store,
                                             .verb = OBJECT_UPLOAD_PART,
-                                            .done = part_sent,
+                                            .done = on_part_sent,
                                             .owner = upload,
                                             .key = upload->put->key,
                                             .upload = upload->id,
@@ -175,13 +175,13 @@ static void step_end(struct object_upload *upload, rt_err err) {
     upload_free(upload);
     put->done(put, err);
     store->busy--;
-    object_store_settle(store);
+    object_store_close_if_idle(store);
 }
 
 // Sends the part that is full. Returns false while that has to wait.
-static bool filling_send(struct object_upload *upload) {
+static bool filled_part_send(struct object_upload *upload) {
     if (!upload->id) {
-        control_send(upload, OBJECT_UPLOAD_START, upload_started);
+        control_send(upload, OBJECT_UPLOAD_START, on_upload_started);
         return false;
     }
     part_send(upload, upload->filling);
@@ -196,7 +196,7 @@ static size_t memory_expected(const struct object_upload *upload) {
 }
 
 // Copies as many bytes as the free parts can hold. Returns whether all were taken.
-static bool pieces_take(struct object_upload *upload) {
+static bool pieces_buffer(struct object_upload *upload) {
     while (upload->piece_count > 0) {
         if (!upload->filling) upload->filling = part_find_free(upload);
         if (!upload->filling) return false;
@@ -204,7 +204,7 @@ static bool pieces_take(struct object_upload *upload) {
         if (into->capacity == 0) rt_buf_reserve(into, memory_expected(upload));
         size_t room = upload->part_bytes - into->size;
         if (room == 0) {
-            if (!filling_send(upload)) return false;
+            if (!filled_part_send(upload)) return false;
             continue;
         }
         struct rt_bytes piece = rt_bytes_skip(*upload->pieces, upload->piece_offset);
@@ -220,13 +220,13 @@ static bool pieces_take(struct object_upload *upload) {
     return true;
 }
 
-static void object_written(struct object_request *request, rt_err err) {
+static void on_object_written(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     if (err) upload_fail(upload, err, &request->why);
     step_end(upload, err);
 }
 
-static void upload_canceled(struct object_request *request, rt_err err) {
+static void on_upload_canceled(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     if (upload->step == ENDING) {
         err = upload->err;  // why the upload was canceled
@@ -240,7 +240,7 @@ static void upload_canceled(struct object_request *request, rt_err err) {
 
 // Checks the object's size after a retried finish found no upload. If the response to an earlier
 // attempt was lost, the upload is gone and the object exists.
-static void object_looked_at(struct object_request *request, rt_err err) {
+static void on_object_checked(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     if (!err && request->answer.object_size != upload->size) {
         err = rt_why_set(&request->why, RT_ECORRUPT, "%s has %llu bytes instead of %llu",
@@ -251,13 +251,13 @@ static void object_looked_at(struct object_request *request, rt_err err) {
     step_end(upload, err);
 }
 
-static void upload_finished(struct object_request *request, rt_err err) {
+static void on_upload_finished(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     if (err == RT_ENOTFOUND && request->tries > 1) {
-        control_send(upload, OBJECT_LOOK, object_looked_at);
+        control_send(upload, OBJECT_LOOK, on_object_checked);
     } else if (err) {
         upload_fail(upload, err, &request->why);
-        control_send(upload, OBJECT_UPLOAD_CANCEL, upload_canceled);
+        control_send(upload, OBJECT_UPLOAD_CANCEL, on_upload_canceled);
     } else {
         step_end(upload, RT_OK);
     }
@@ -265,7 +265,7 @@ static void upload_finished(struct object_request *request, rt_err err) {
 
 static void upload_end(struct object_upload *upload) {
     if (!upload->id && !upload->err) {
-        control_send(upload, OBJECT_WRITE, object_written);
+        control_send(upload, OBJECT_WRITE, on_object_written);
         return;
     }
     if (!upload->err && upload->filling && upload->filling->bytes.size > 0) {
@@ -274,9 +274,9 @@ static void upload_end(struct object_upload *upload) {
     }
     if (parts_are_in_flight(upload)) return;
     if (!upload->err) {
-        control_send(upload, OBJECT_UPLOAD_FINISH, upload_finished);
+        control_send(upload, OBJECT_UPLOAD_FINISH, on_upload_finished);
     } else if (upload->id) {
-        control_send(upload, OBJECT_UPLOAD_CANCEL, upload_canceled);
+        control_send(upload, OBJECT_UPLOAD_CANCEL, on_upload_canceled);
     } else {
         step_end(upload, upload->err);
     }
@@ -285,7 +285,7 @@ static void upload_end(struct object_upload *upload) {
 static void upload_abort(struct object_upload *upload) {
     if (parts_are_in_flight(upload)) return;
     if (upload->id) {
-        control_send(upload, OBJECT_UPLOAD_CANCEL, upload_canceled);
+        control_send(upload, OBJECT_UPLOAD_CANCEL, on_upload_canceled);
     } else {
         step_end(upload, RT_OK);
     }
@@ -299,7 +299,7 @@ static void upload_advance(struct object_upload *upload) {
     case WRITING:
         if (upload->err) {
             step_end(upload, upload->err);
-        } else if (pieces_take(upload)) {
+        } else if (pieces_buffer(upload)) {
             step_end(upload, RT_OK);
         }
         break;

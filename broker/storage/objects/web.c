@@ -50,7 +50,7 @@ void web_move(struct object_store *store, const char *endpoint, const char *regi
         rt_buf_print(&url, "%.*s%s.%s", (int)(host - base), base, store->bucket, host);
     } else {
         rt_buf_print(&url, "%s/", base);
-        text_encode(&url, store->bucket, false);
+        text_url_encode(&url, store->bucket, false);
     }
     rt_buf_append(&url, RT_BYTES("", 1));
     rt_free(web->endpoint);
@@ -128,8 +128,8 @@ static void fetch_send(struct web_try *try) {
 
 // Marks the credentials as refused, and returns whether to retry with new ones. Temporary
 // credentials can expire early, or by another clock.
-static bool credentials_refuse(struct web_try *try) {
-    credentials_doubt(try->web->credentials, &try->keys);
+static bool credentials_refusal_handle(struct web_try *try) {
+    credentials_mark_refused(try->web->credentials, &try->keys);
     bool is_expired = try->fetch.status == 401 || strstr(try->code, "Token") ||
                       strcmp(try->code, "InvalidAccessKeyId") == 0;
     return try->keys.token && is_expired && !try->has_renewed;
@@ -144,7 +144,7 @@ static void on_answer(struct rt_fetch *fetch, rt_err err) {
     } else {
         err = try->web->dialect->read(try, &again);
     }
-    bool renews = err == RT_EACCESS && credentials_refuse(try);
+    bool renews = err == RT_EACCESS && credentials_refusal_handle(try);
     if (try->is_canceled && (again || renews)) {
         try_end(try, RT_ECANCELED);
     } else if (renews) {
@@ -157,7 +157,7 @@ static void on_answer(struct rt_fetch *fetch, rt_err err) {
     }
 }
 
-static const char *keep(struct web_try *try, const char *text) {
+static const char *text_copy(struct web_try *try, const char *text) {
     return text ? rt_arena_text(&try->arena, rt_bytes_of(text)) : NULL;
 }
 
@@ -170,9 +170,9 @@ static void on_credentials(struct credentials_wait *wait, rt_err err) {
         return;
     }
     const struct credential_keys *keys = credentials_keys(try->web->credentials);
-    try->keys = (struct credential_keys){.key_id = (char *)(uintptr_t)keep(try, keys->key_id),
-                                         .secret = (char *)(uintptr_t)keep(try, keys->secret),
-                                         .token = (char *)(uintptr_t)keep(try, keys->token)};
+    try->keys = (struct credential_keys){.key_id = (char *)(uintptr_t)text_copy(try, keys->key_id),
+                                         .secret = (char *)(uintptr_t)text_copy(try, keys->secret),
+                                         .token = (char *)(uintptr_t)text_copy(try, keys->token)};
     fetch_send(try);
 }
 
@@ -214,7 +214,7 @@ void web_cancel(struct object_request *request) {
 
 // HEADERS
 
-void web_header(struct web_try *try, const char *name, const char *value) {
+void web_header_add(struct web_try *try, const char *name, const char *value) {
     assert(try->fetch.header_count < WEB_HEADERS_MAX);
     try->headers[try->fetch.header_count++] = rt_arena_print(&try->arena, "%s: %s", name, value);
 }
@@ -229,13 +229,13 @@ const char *web_md5(struct rt_arena *arena, struct rt_bytes body) {
     return copy;
 }
 
-void web_metadata_headers(struct web_try *try, const char *prefix) {
+void web_metadata_headers_add(struct web_try *try, const char *prefix) {
     const struct object_request *request = try->request;
     for (size_t i = 0; i < request->metadata_count; i++) {
         const struct object_field *field = &request->metadata[i];
         char *name = rt_arena_print(&try->arena, "%s%s", prefix, field->name);
         for (char *at = name; *at; at++) *at = *at >= 'A' && *at <= 'Z' ? (char)(*at | 32) : *at;
-        web_header(try, name, field->value);
+        web_header_add(try, name, field->value);
     }
 }
 
@@ -352,7 +352,7 @@ static rt_err err_of_status(int status) {
     return RT_EINVAL;
 }
 
-rt_err web_error_tell(struct web_try *try, const struct web_error *errors) {
+rt_err web_error_translate(struct web_try *try, const struct web_error *errors) {
     struct rt_why *why = &try->request->why;
     for (; errors->code; errors++) {
         if (strcmp(errors->code, try->code) != 0) continue;

@@ -65,10 +65,10 @@ void web_close(struct object_store *store);
 void web_send(struct object_request *request);
 void web_cancel(struct object_request *request);
 
-void web_header(struct web_try *try, const char *name, const char *value);
+void web_header_add(struct web_try *try, const char *name, const char *value);
 const char *web_md5(struct rt_arena *arena, struct rt_bytes body);  // as Content-MD5 has it
 // Adds headers with the user metadata of the request, named PREFIX + name.
-void web_metadata_headers(struct web_try *try, const char *prefix);
+void web_metadata_headers_add(struct web_try *try, const char *prefix);
 // Reads the user metadata from the headers of a response.
 void web_metadata_read(struct web_try *try);
 // Reads the size of the object and the number of bytes read. Fails with RT_ECORRUPT if the response
@@ -82,7 +82,7 @@ struct web_error {
     const char *text;  // NULL: the store's own message
 };
 // Sets `why` from try->code, try->message and the status.
-rt_err web_error_tell(struct web_try *try, const struct web_error *errors);
+rt_err web_error_translate(struct web_try *try, const struct web_error *errors);
 // Adds an empty entry to a listing's page, which grows to whatever length the store has sent.
 struct object_entry *web_entry_add(struct object_answer *answer);
 // Checks a listing's page after the reader has finished its document. is_list: the document is a

@@ -48,19 +48,19 @@ struct parse {
 };
 
 // expat may call a handler once more after it was stopped.
-static void refuse(struct parse *parse) {
+static void parse_abort(struct parse *parse) {
     parse->reader.failed = true;
     XML_StopParser(parse->parser, XML_FALSE);
 }
 
 static void on_doctype(void *parse, const char *, const char *, const char *, int) {
-    refuse(parse);
+    parse_abort(parse);
 }
 
 static void on_start(void *context, const char *name, const char **) {
     struct parse *parse = context;
     const char *colon = strrchr(name, ':');
-    if (parse->depth == XML_DEPTH_MAX) return refuse(parse);
+    if (parse->depth == XML_DEPTH_MAX) return parse_abort(parse);
     unsigned at = ++parse->depth;
     parse->open[at].name = rt_arena_copy(parse->arena, rt_bytes_of(colon ? colon + 1 : name));
     parse->open[at].number = ++parse->count;

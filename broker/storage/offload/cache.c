@@ -97,7 +97,7 @@ static void chunk_unlist(const struct offload_chunk *chunk) {
             (--object->chunk_count - at) * sizeof(struct offload_chunk *));
 }
 
-static void chunk_unkeep(struct offload_chunk *chunk) {
+static void chunk_unpin(struct offload_chunk *chunk) {
     chunk->keeper->bytes -= rt_slab_charge_size(chunk->size);
     chunk->object->cache->kept_bytes -= rt_slab_charge_size(chunk->size);
     chunk->keeper = NULL;
@@ -120,7 +120,7 @@ static void cache_limit(struct offload_cache *cache) {
 }
 
 // Caches or frees a chunk that nothing holds and no request loads.
-static void chunk_settle(struct offload_chunk *chunk) {
+static void chunk_retire_if_unused(struct offload_chunk *chunk) {
     struct offload_cache *cache = chunk->object->cache;
     if (chunk->users || chunk->keeper || chunk->state == CHUNK_LOADING) return;
     if (chunk->state != CHUNK_COMPLETE || chunk->object->closed) return chunk_free(chunk);
@@ -128,7 +128,7 @@ static void chunk_settle(struct offload_chunk *chunk) {
     cache_limit(cache);
 }
 
-static void object_maybe_closed(struct offload_object *object) {
+static void object_close_if_idle(struct offload_object *object) {
     if (!object->closed || object->loading) return;
     rt_free(object->chunks);
     rt_defer(rt_loop_current(), object->closed);
@@ -142,12 +142,12 @@ static void range_end(struct offload_range *range) {
     range->done(range, range->err);  // may free the range
     for (unsigned i = 0; i < count; i++) {
         holds[i].chunk->users--;
-        chunk_settle(holds[i].chunk);
+        chunk_retire_if_unused(holds[i].chunk);
     }
     rt_free(holds);
 }
 
-static void range_run(struct rt_task *task) {
+static void on_range_ready(struct rt_task *task) {
     range_end(rt_container_of(task, struct offload_range, task));
 }
 
@@ -171,7 +171,7 @@ static void on_loaded(struct object_get *get, rt_err err) {
     if (err) {
         rt_slice_drop(&get->data);
         chunk_unlist(chunk);  // the next read tries again
-        if (chunk->keeper) chunk_unkeep(chunk);
+        if (chunk->keeper) chunk_unpin(chunk);
     } else {
         chunk->data = get->data;
         cache->bytes += rt_slab_charge_size(chunk->size);
@@ -197,8 +197,8 @@ static void on_loaded(struct object_get *get, rt_err err) {
         if (--range->missing == 0) range_end(range);
     }
     chunk->users--;
-    chunk_settle(chunk);
-    object_maybe_closed(object);
+    chunk_retire_if_unused(chunk);
+    object_close_if_idle(object);
 }
 
 static bool store_is_busy(const struct offload_cache *cache, const struct object_store *store) {
@@ -249,7 +249,7 @@ void offload_object_close(struct offload_object *object, struct rt_task *closed)
         if (object->chunks[i]->state != CHUNK_LOADING) chunk_free(object->chunks[i]);
     }
     object->closed = closed;
-    object_maybe_closed(object);
+    object_close_if_idle(object);
 }
 
 // Copies from chunks that are in memory, to `bytes` unless it is NULL. Returns false if one is
@@ -330,7 +330,7 @@ void offload_object_read(struct offload_range *range) {
     }
     requests_start(object->cache);
     if (range->missing) return;
-    rt_task_init(&range->task, range_run, "offload.range");
+    rt_task_init(&range->task, on_range_ready, "offload.range");
     rt_defer(rt_loop_current(), &range->task);
 }
 
@@ -339,7 +339,7 @@ void offload_range_cancel(struct offload_range *range) {
     for (unsigned i = 0; i < range->hold_count; i++) rt_list_remove(&range->holds[i].link);
     range->missing = 0;
     range->err = rt_why_set(&range->why, RT_ECANCELED, "the topic closes");
-    rt_task_init(&range->task, range_run, "offload.range");
+    rt_task_init(&range->task, on_range_ready, "offload.range");
     rt_defer(rt_loop_current(), &range->task);
 }
 
@@ -375,7 +375,7 @@ void offload_keeper_release(struct offload_keeper *keeper, uint64_t offset) {
         struct offload_chunk *chunk =
             rt_container_of(keeper->chunks.next, struct offload_chunk, kept);
         if (chunk_end(chunk) > offset) return;
-        chunk_unkeep(chunk);
-        chunk_settle(chunk);
+        chunk_unpin(chunk);
+        chunk_retire_if_unused(chunk);
     }
 }

@@ -84,9 +84,9 @@ static void state_log(const struct offload_custody *self, bool was_denied) {
         rt_log_info("offload", "this cluster was adopted, and is no longer taken for a copy");
 }
 
-static void followed_ask_all(struct offload_custody *self);
+static void followed_check_all(struct offload_custody *self);
 
-static void state_settle(struct offload_custody *self) {
+static void state_update(struct offload_custody *self) {
     if (!self->is_read || self->storage->closed) return;
     enum offload_custody_state state = offload_custody_judge(self->record, self->home);
     bool was_denied = offload_custody_is_denied(self->storage);
@@ -94,7 +94,7 @@ static void state_settle(struct offload_custody *self) {
     if (state == self->state || (waits && self->state == OFFLOAD_CUSTODY_UNREAD)) return;
     self->state = state;
     if (self->logs) state_log(self, was_denied);
-    if (was_denied && state == OFFLOAD_CUSTODY_HELD) followed_ask_all(self);
+    if (was_denied && state == OFFLOAD_CUSTODY_HELD) followed_check_all(self);
     rt_list_each_safe (node, &self->watches) {
         struct offload_custody_watch *watch =
             rt_container_of(node, struct offload_custody_watch, link);
@@ -136,8 +136,8 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
     int64_t now_ms = offload_custody_now_ms(self);
     rt_err err = is_forced ? RT_OK : adoption_check(self, record, why);
     if (err) return err;
-    offload_custody_note_adoption(record, self->home,
-                                  now_ms > self->rival_epoch ? now_ms : self->rival_epoch + 1);
+    offload_custody_record_adoption(record, self->home,
+                                    now_ms > self->rival_epoch ? now_ms : self->rival_epoch + 1);
     return RT_OK;
 }
 
@@ -146,7 +146,7 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
 static void record_read(struct offload_custody *self);
 static void greeting_begin(struct offload_custody *self);
 
-static void on_home_noted(struct meta_record_op *op, rt_err err) {
+static void on_home_recorded(struct meta_record_op *op, rt_err err) {
     struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
     self->is_reading = false;
     self->has_noted_home = !err;
@@ -160,7 +160,7 @@ static void on_home_noted(struct meta_record_op *op, rt_err err) {
 // Updates the home in the record, so that it follows metadata servers that are replaced one at a
 // time, even if the cluster writes no claims. Each loop does so only once, since brokers may have
 // different server lists.
-static void home_note(struct offload_custody *self) {
+static void home_record(struct offload_custody *self) {
     const struct rt_bytes path = RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH);
     if (!self->is_read || self->is_reading || self->has_noted_home || !*self->home) return;
     if (!self->record && !self->is_shared) return;
@@ -176,10 +176,10 @@ static void home_note(struct offload_custody *self) {
     offload_storage_hold(self->storage);
     if (self->record)
         meta_record_write(self->storage->records, &self->op, path, rt_buf_bytes(&text),
-                          self->version, on_home_noted);
+                          self->version, on_home_recorded);
     else
         meta_record_create(self->storage->records, &self->op, path, rt_buf_bytes(&text),
-                           on_home_noted);
+                           on_home_recorded);
     rt_buf_fini(&text);
     json_decref(record);
 }
@@ -187,10 +187,11 @@ static void home_note(struct offload_custody *self) {
 void offload_custody_share(struct offload_storage *storage) {
     if (!storage || !storage->custody || storage->custody->is_shared || storage->closed) return;
     storage->custody->is_shared = true;
-    home_note(storage->custody);
+    home_record(storage->custody);
 }
 
-static void record_take(struct offload_custody *self, const struct meta_record_op *op, rt_err err) {
+static void record_apply(struct offload_custody *self, const struct meta_record_op *op,
+                         rt_err err) {
     if (err && err != RT_ENOTFOUND) return rt_timer_retry(&self->retry, RT_RETRY_LONG);
     json_decref(self->record);
     self->record = err ? NULL : offload_custody_record_of(op->data);
@@ -201,15 +202,15 @@ static void record_take(struct offload_custody *self, const struct meta_record_o
         greeting_begin(self);
     }
     self->is_read = true;
-    state_settle(self);
+    state_update(self);
     if (self->reads_again) record_read(self);
-    home_note(self);
+    home_record(self);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
     self->is_reading = false;
-    if (!self->storage->closed) record_take(self, op, err);
+    if (!self->storage->closed) record_apply(self, op, err);
     offload_storage_drop(self->storage);
 }
 
@@ -237,7 +238,7 @@ static void retry_fire(struct rt_timer *timer) {
 static void greeting_end(struct offload_custody *self) {
     self->is_greeted = true;
     rt_timer_cancel(&self->timeout);
-    state_settle(self);
+    state_update(self);
 }
 
 static void timeout_fire(struct rt_timer *timer) {
@@ -254,18 +255,19 @@ static void on_followed(struct offload_custody_ask *ask, rt_err err) {
     if (followed->is_greeting && !awaits_record) greeting_end(self);
 }
 
-static void followed_ask(struct followed *followed) {
+static void followed_check(struct followed *followed) {
     if (followed->is_asking) return;
     followed->is_asking = true;
     offload_custody_ask(&followed->ask);
 }
 
-static void followed_ask_all(struct offload_custody *self) {
-    rt_list_each (node, &self->followed) followed_ask(rt_container_of(node, struct followed, link));
+static void followed_check_all(struct offload_custody *self) {
+    rt_list_each (node, &self->followed)
+        followed_check(rt_container_of(node, struct followed, link));
 }
 
-static struct followed *followed_need(struct offload_custody *self, struct object_store *store,
-                                      const char *prefix) {
+static struct followed *followed_ensure(struct offload_custody *self, struct object_store *store,
+                                        const char *prefix) {
     rt_list_each (node, &self->followed) {
         struct followed *known = rt_container_of(node, struct followed, link);
         if (known->ask.store == store && strcmp(known->ask.prefix, prefix) == 0) return known;
@@ -275,12 +277,12 @@ static struct followed *followed_need(struct offload_custody *self, struct objec
         (struct offload_custody_ask){.storage = self->storage, .store = store, .done = on_followed};
     followed->ask.prefix = rt_arena_optional_text(&self->lasting, prefix);
     rt_list_push_back(&self->followed, &followed->link);
-    followed_ask(followed);
+    followed_check(followed);
     return followed;
 }
 
 void offload_custody_follow(struct offload_storage *storage, struct object_store *store) {
-    if (storage->custody && !storage->closed) followed_need(storage->custody, store, "");
+    if (storage->custody && !storage->closed) followed_ensure(storage->custody, store, "");
 }
 
 static const char *or_empty(const char *text) {
@@ -311,7 +313,7 @@ void offload_custody_follow_place(struct offload_storage *storage,
     if (!storage->custody || storage->closed ||
         offload_custody_place_store(storage, place, &store, &why))
         return;  // the user of the place reports that it cannot be opened
-    followed_need(storage->custody, store, prefix);
+    followed_ensure(storage->custody, store, prefix);
 }
 
 static void on_greeting_identified(struct offload_identities *identities, rt_err err) {
@@ -321,10 +323,10 @@ static void on_greeting_identified(struct offload_identities *identities, rt_err
     if (err || self->storage->closed ||
         offload_store_at(self->storage, identities->settings, mark, &store, &identities->why))
         return greeting_end(self);
-    struct followed *followed = followed_need(self, store, "");
+    struct followed *followed = followed_ensure(self, store, "");
     followed->is_greeting = true;
     self->lacks_store = false;
-    followed_ask(followed);
+    followed_check(followed);
 }
 
 // A cluster that has never claimed a store learns from its topics which stores it uses.
@@ -347,12 +349,12 @@ static void period_fire(struct rt_timer *timer) {
     uint64_t half_ms = (uint64_t)self->period_ms / 2;
     uint64_t pause_ms = half_ms + rt_random_below(rt_loop_random(self->storage->loop), half_ms);
     rt_timer_after(timer, pause_ms * RT_NS_PER_MS);
-    followed_ask_all(self);
+    followed_check_all(self);
 }
 
 // OPENING AND CLOSING
 
-static void storage_closes(struct offload_leftover *leftover) {
+static void on_storage_closing(struct offload_leftover *leftover) {
     struct offload_custody *self = rt_container_of(leftover, struct offload_custody, leftover);
     rt_list_remove(&leftover->link);
     rt_timer_cancel(&self->retry);
@@ -370,7 +372,7 @@ void offload_custody_open(struct offload_storage *storage, const char *home, uin
                                      .opened_ns = rt_loop_now(storage->loop),
                                      .logs = logs,
                                      .watch.fired = on_changed,
-                                     .leftover.stop = storage_closes};
+                                     .leftover.stop = on_storage_closing};
     self->home = rt_arena_text(&self->lasting, rt_bytes_of(home));
     self->opened_ms = offload_custody_now_ms(self);
     (void)snprintf(self->run, sizeof(self->run), "%016" PRIx64,

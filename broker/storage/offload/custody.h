@@ -52,7 +52,7 @@ bool offload_custody_finish(const struct offload_storage *storage, json_t *recor
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
 // Changes the record before the first ledger of the cluster with this instance id is borrowed
 // (routes.h). Pure.
-void offload_custody_note_borrowing(json_t *record, const char *instance);
+void offload_custody_record_borrowing(json_t *record, const char *instance);
 
 // A watch is notified when the state has changed. It ends with rt_list_remove(&watch->link).
 struct offload_custody_watch {

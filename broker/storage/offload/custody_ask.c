@@ -84,7 +84,7 @@ static void timeout_fire(struct rt_timer *timer) {
     meta_record_cancel(&rt_container_of(timer, struct round, timeout)->op);
 }
 
-static void storage_closes(struct offload_leftover *leftover) {
+static void on_storage_closing(struct offload_leftover *leftover) {
     struct round *self = rt_container_of(leftover, struct round, leftover);
     if (rt_timer_is_armed(&self->timeout)) step_begin(self);
 }
@@ -122,7 +122,7 @@ static void on_claim_put(struct object_put *put, rt_err err) {
     round_end(self, self->verdict);
 }
 
-static void on_claim_taken(struct object_put *put, rt_err err) {
+static void on_claim_buffered(struct object_put *put, rt_err err) {
     (void)err;  // the end reports it
     put->done = on_claim_put;
     object_put_end(put);
@@ -132,7 +132,7 @@ static void claim_read(struct round *self);
 static void record_follow(struct round *self);
 
 // After a conflict, another loop has renewed the claim or changed the state.
-static void on_claim_noted(struct meta_record_op *op, rt_err err) {
+static void on_claim_recorded(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     struct rt_buf text = {0};
     if (err == RT_EAGAIN || err == RT_EEXIST) return claim_read(self);
@@ -141,7 +141,7 @@ static void on_claim_noted(struct meta_record_op *op, rt_err err) {
     self->text = rt_arena_copy(&self->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     self->put =
-        (struct object_put){.key = self->key, .size = self->text.size, .done = on_claim_taken};
+        (struct object_put){.key = self->key, .size = self->text.size, .done = on_claim_buffered};
     object_put_begin(self->store, &self->put);
     object_put_write(&self->put, &self->text, 1);
 }
@@ -159,14 +159,14 @@ static void claim_renew(struct round *self, json_t *record, bool exists, rt_err 
     self->verdict = verdict;
     self->claim = (struct offload_claim){.time_ms = offload_custody_now_ms(custody)};
     memcpy(self->claim.run, custody->run, OFFLOAD_RUN_SIZE);
-    offload_custody_note_claim(record, custody->lineage, custody->home, !verdict && self->is_proven,
-                               &self->claim);
-    record_write(self, record, exists, on_claim_noted);
+    offload_custody_record_claim(record, custody->lineage, custody->home,
+                                 !verdict && self->is_proven, &self->claim);
+    record_write(self, record, exists, on_claim_recorded);
 }
 
 // THE VERDICT
 
-static void on_rival_noted(struct meta_record_op *op, rt_err err) {
+static void on_rival_recorded(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     if (err == RT_EAGAIN || err == RT_EEXIST) return record_follow(self);
     round_end(self, RT_ELOCKED);
@@ -184,13 +184,13 @@ static void custody_deny(struct round *self, json_t *record, bool exists, bool h
     if (self->has_claim && found->time_ms > custody->rival_ms) custody->rival_ms = found->time_ms;
     if (self->has_claim && found->epoch > custody->rival_epoch) custody->rival_epoch = found->epoch;
     if (is_news)
-        offload_custody_note_rival(record, custody->lineage, found,
-                                   is_even && state == OFFLOAD_CUSTODY_HELD,
-                                   offload_custody_now_ms(custody));
+        offload_custody_record_rival(record, custody->lineage, found,
+                                     is_even && state == OFFLOAD_CUSTODY_HELD,
+                                     offload_custody_now_ms(custody));
     rt_why_write(&self->why, "%s", offload_custody_explain(record, custody->home));
     if (is_even && offload_custody_is_tied(record))
         return claim_renew(self, record, exists, RT_ELOCKED);
-    if (is_news) return record_write(self, record, exists, on_rival_noted);
+    if (is_news) return record_write(self, record, exists, on_rival_recorded);
     round_end(self, RT_ELOCKED);
 }
 
@@ -202,7 +202,7 @@ static bool has_watched(const struct round *self) {
     return self->began_ns >= custody->watched_ns + offload_custody_watch_ns(custody);
 }
 
-static void verdict_make(struct round *self, json_t *record, bool exists) {
+static void custody_decide(struct round *self, json_t *record, bool exists) {
     struct offload_custody *custody = self->custody;
     bool has_rival = self->has_claim && offload_claim_is_of_rival(record, &self->found);
     offload_custody_record_seen(custody, record);
@@ -229,7 +229,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     if (err && err != RT_ENOTFOUND) return metadata_failed(self, err);
     json_t *record = err ? json_object() : offload_custody_record_of(op->data);
-    verdict_make(self, record, !err);
+    custody_decide(self, record, !err);
     json_decref(record);
 }
 
@@ -313,7 +313,7 @@ struct free_answer {
     struct offload_custody_ask *ask;
 };
 
-static void free_answer_give(struct rt_task *task) {
+static void on_unguarded_answer(struct rt_task *task) {
     struct free_answer *answer = rt_container_of(task, struct free_answer, task);
     struct offload_custody_ask *ask = answer->ask;
     struct offload_storage *storage = ask->storage;
@@ -322,7 +322,7 @@ static void free_answer_give(struct rt_task *task) {
     offload_storage_drop(storage);
 }
 
-static struct round *round_need(const struct offload_custody_ask *ask) {
+static struct round *round_ensure(const struct offload_custody_ask *ask) {
     struct offload_storage *storage = ask->storage;
     struct offload_custody *custody = storage->custody;
     struct object_store *store = ask->store;
@@ -332,7 +332,7 @@ static struct round *round_need(const struct offload_custody_ask *ask) {
         if (known->store == store && strcmp(known->prefix, prefix) == 0) return known;
     }
     struct round *self = RT_NEW(struct round);
-    *self = (struct round){.custody = custody, .store = store, .leftover.stop = storage_closes};
+    *self = (struct round){.custody = custody, .store = store, .leftover.stop = on_storage_closing};
     self->prefix = rt_strdup(prefix);
     rt_list_init(&self->asks);
     rt_list_init(&self->later);
@@ -347,10 +347,10 @@ static struct round *round_need(const struct offload_custody_ask *ask) {
 
 void offload_custody_ask(struct offload_custody_ask *ask) {
     struct offload_storage *storage = ask->storage;
-    if (storage->custody) return rt_list_push_back(&round_need(ask)->later, &ask->link);
+    if (storage->custody) return rt_list_push_back(&round_ensure(ask)->later, &ask->link);
     struct free_answer *answer = RT_NEW(struct free_answer);
     answer->ask = ask;
     offload_storage_hold(storage);
-    rt_task_init(&answer->task, free_answer_give, "offload.custody_answer");
+    rt_task_init(&answer->task, on_unguarded_answer, "offload.custody_answer");
     rt_defer(storage->loop, &answer->task);
 }

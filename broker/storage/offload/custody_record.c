@@ -20,7 +20,7 @@ static void text_set(json_t *object, const char *key, const char *text) {
 }
 
 // Returns the member. Sets it to `empty` first if it is missing or has another type than `empty`.
-static json_t *member_need(json_t *object, const char *key, json_t *empty) {
+static json_t *member_ensure(json_t *object, const char *key, json_t *empty) {
     json_t *member = json_object_get(object, key);
     if (member && json_typeof(member) == json_typeof(empty)) {
         json_decref(empty);
@@ -100,7 +100,7 @@ bool offload_custody_is_tied(const json_t *record) {
 }
 
 // Takes the next word of a home, without the chroot that may follow the last server.
-static struct rt_bytes word_take(const char **at) {
+static struct rt_bytes word_next(const char **at) {
     struct rt_bytes word = RT_BYTES(*at, strcspn(*at, ",/"));
     *at += word.size;
     *at += **at == ',' ? 1 : strlen(*at);
@@ -112,9 +112,9 @@ static struct rt_bytes word_take(const char **at) {
 static bool is_same_home(const char *one, const char *other) {
     if (!one || !*one || !*other) return true;
     while (*one) {
-        struct rt_bytes word = word_take(&one);
+        struct rt_bytes word = word_next(&one);
         for (const char *at = other; *at;) {
-            if (rt_bytes_equal(word, word_take(&at))) return true;
+            if (rt_bytes_equal(word, word_next(&at))) return true;
         }
     }
     return false;
@@ -145,18 +145,18 @@ const char *offload_custody_explain(const json_t *record, const char *home) {
 // CHANGES
 
 static void list_add(json_t *record, const char *key, const char *text) {
-    json_t *list = member_need(record, key, json_array());
+    json_t *list = member_ensure(record, key, json_array());
     if (text && !rt_json_has_text(list, text))
         json_array_append_new(list, rt_json_text(rt_bytes_of(text)));
 }
 
-void offload_custody_note_borrowing(json_t *record, const char *instance) {
+void offload_custody_record_borrowing(json_t *record, const char *instance) {
     list_add(record, "lenders", instance);
 }
 
-void offload_custody_note_claim(json_t *record, const char *lineage, const char *home,
-                                bool is_proven, struct offload_claim *claim) {
-    json_t *runs = member_need(record, "runs", json_object());
+void offload_custody_record_claim(json_t *record, const char *lineage, const char *home,
+                                  bool is_proven, struct offload_claim *claim) {
+    json_t *runs = member_ensure(record, "runs", json_object());
     claim->epoch = number_of(record, "epoch");
     claim->number = number_of(record, "number") + 1;
     if (is_proven) {
@@ -177,25 +177,25 @@ void offload_custody_note_claim(json_t *record, const char *lineage, const char 
 }
 
 static json_t *copy_mark(json_t *record, const char *reason, int64_t now_ms) {
-    json_t *copy = member_need(record, "copy", json_object());
+    json_t *copy = member_ensure(record, "copy", json_object());
     text_set(copy, "reason", reason);
     number_set(copy, "since", now_ms);
     return copy;
 }
 
-void offload_custody_note_rival(json_t *record, const char *lineage,
-                                const struct offload_claim *claim, bool is_tied, int64_t now_ms) {
+void offload_custody_record_rival(json_t *record, const char *lineage,
+                                  const struct offload_claim *claim, bool is_tied, int64_t now_ms) {
     text_set(record, "lineage", lineage);
     number_set(copy_mark(record, is_tied ? "tied" : "claimed", now_ms), "epoch", claim->epoch);
 }
 
-void offload_custody_note_move(json_t *record, const char *home, const char *instance) {
+void offload_custody_record_move(json_t *record, const char *home, const char *instance) {
     text_set(record, "home", home);
     list_add(record, "formers", instance);
 }
 
 // The new epoch comes from the clock, which orders adoptions that know nothing of each other.
-void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms) {
+void offload_custody_record_adoption(json_t *record, const char *home, int64_t now_ms) {
     int64_t own = number_of(record, "epoch");
     int64_t rival = number_of(json_object_get(record, "copy"), "epoch");
     int64_t known = own > rival ? own : rival;
@@ -217,7 +217,7 @@ struct rt_bytes offload_custody_of_restored(struct rt_bytes record, struct rt_by
     struct rt_buf text = {0};
     const char *id = rt_arena_text(arena, instance);
     if (!value) value = json_object();
-    if (*id) offload_custody_note_borrowing(value, id);
+    if (*id) offload_custody_record_borrowing(value, id);
     copy_mark(value, "restored", (int64_t)now_ms);
     rt_json_print(value, &text);
     struct rt_bytes result = rt_arena_copy(arena, rt_buf_bytes(&text));

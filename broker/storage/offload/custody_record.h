@@ -51,14 +51,14 @@ int64_t offload_custody_proof(const json_t *record);
 bool offload_custody_needs_proof(const json_t *record, const char *home);
 bool offload_custody_is_tied(const json_t *record);
 
-// These functions change the record. offload_custody_note_claim also fills in the numbers of
+// These functions change the record. offload_custody_record_claim also fills in the numbers of
 // `claim`, whose run and time the caller has set.
-void offload_custody_note_claim(json_t *record, const char *lineage, const char *home,
-                                bool is_proven, struct offload_claim *claim);
-void offload_custody_note_rival(json_t *record, const char *lineage,
-                                const struct offload_claim *claim, bool is_tied, int64_t now_ms);
+void offload_custody_record_claim(json_t *record, const char *lineage, const char *home,
+                                  bool is_proven, struct offload_claim *claim);
+void offload_custody_record_rival(json_t *record, const char *lineage,
+                                  const struct offload_claim *claim, bool is_tied, int64_t now_ms);
 // Records that the metadata have moved to `home`, from the cluster with this instance id.
-void offload_custody_note_move(json_t *record, const char *home, const char *instance);
-void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms);
+void offload_custody_record_move(json_t *record, const char *home, const char *instance);
+void offload_custody_record_adoption(json_t *record, const char *home, int64_t now_ms);
 
 #endif

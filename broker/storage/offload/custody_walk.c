@@ -67,7 +67,7 @@ static void walk_end(struct walk *self) {
 }
 
 // Returns false if the walk has ended, or the step will be repeated.
-static bool has_answer(struct walk *self, rt_err err) {
+static bool continue_or_retry(struct walk *self, rt_err err) {
     if (self->storage->closed || err == RT_ECANCELED)
         walk_end(self);
     else if (err == RT_ETIMEDOUT)
@@ -77,13 +77,13 @@ static bool has_answer(struct walk *self, rt_err err) {
     return false;
 }
 
-static void path_next(struct walk *self);
+static void next_path_visit(struct walk *self);
 
 static void on_topic(struct meta_record_op *op, rt_err err) {
     struct walk *self = rt_container_of(op, struct walk, op);
     struct broker_log_record record;
-    if (!has_answer(self, err)) return;
-    if (err || broker_record_decode(op->data, &self->arena, &record)) return path_next(self);
+    if (!continue_or_retry(self, err)) return;
+    if (err || broker_record_decode(op->data, &self->arena, &record)) return next_path_visit(self);
     offload_custody_follow_rows(self->storage, self->settings, &record.info);
     for (size_t i = 0; i < record.directory.count; i++) {
         const struct broker_page *page = &record.directory.pages[i];
@@ -92,7 +92,7 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
         if (!proto_pb_decode(&proto_ml_info_message, page->places, &self->arena, &places))
             offload_custody_follow_rows(self->storage, self->settings, &places);
     }
-    path_next(self);
+    next_path_visit(self);
 }
 
 static void topic_read(struct walk *self) {
@@ -103,12 +103,12 @@ static void topic_read(struct walk *self) {
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct walk *self = rt_container_of(op, struct walk, op);
-    if (!has_answer(self, err)) return;
+    if (!continue_or_retry(self, err)) return;
     struct folder *folder = &self->folders[self->depth++];
     folder->path = rt_arena_optional_text(&folder->arena, self->path);
     folder->names = op->names;
     folder->left = err ? 0 : op->name_count;
-    path_next(self);
+    next_path_visit(self);
 }
 
 static void folder_list(struct walk *self) {
@@ -123,7 +123,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     struct walk *self = rt_container_of(op, struct walk, op);
     const char *tenant = self->path + strlen(ROOT "/");
     json_t *record = NULL;
-    if (!has_answer(self, err)) return;
+    if (!continue_or_retry(self, err)) return;
     if (err || rt_json_parse(op->data, &record, NULL)) record = NULL;
     const struct offload_layers layers = {.space = record,
                                           .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};
@@ -141,7 +141,7 @@ static void policies_read(struct walk *self) {
                      on_policies);
 }
 
-static void path_next(struct walk *self) {
+static void next_path_visit(struct walk *self) {
     while (self->depth && !self->folders[self->depth - 1].left) self->depth--;
     if (!self->depth) return walk_end(self);
     struct folder *folder = &self->folders[self->depth - 1];
@@ -171,7 +171,7 @@ static void retry_fire(struct rt_timer *timer) {
     self->step(self);
 }
 
-static void storage_closes(struct offload_leftover *leftover) {
+static void on_storage_closing(struct offload_leftover *leftover) {
     struct walk *self = rt_container_of(leftover, struct walk, leftover);
     if (rt_timer_is_armed(&self->retry)) return walk_end(self);
     meta_record_cancel(&self->op);
@@ -179,7 +179,7 @@ static void storage_closes(struct offload_leftover *leftover) {
 
 void offload_custody_walk(struct offload_storage *storage) {
     struct walk *self = RT_NEW(struct walk);
-    *self = (struct walk){.storage = storage, .path = ROOT, .leftover.stop = storage_closes};
+    *self = (struct walk){.storage = storage, .path = ROOT, .leftover.stop = on_storage_closing};
     rt_timer_init(&self->retry, storage->loop, retry_fire, "offload.custody_walk");
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
     offload_storage_hold(storage);

@@ -30,7 +30,7 @@ enum { ROWS_AIM = 1 << 16, MARKS_AIM = 1 << 14 };
 
 // Returns the bytes that Pulsar's checksum does not cover: those before the checksummed part, or
 // the whole entry if it has no checksum.
-static struct rt_bytes unguarded_of(struct rt_bytes entry) {
+static struct rt_bytes unchecksummed_bytes_of(struct rt_bytes entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(entry, &parts) || !parts.has_checksum) return entry;
     return RT_BYTES(entry.data, entry.size - parts.summed.size);
@@ -132,7 +132,7 @@ void offload_fine_writer_add(struct offload_fine_writer *writer, uint64_t offset
         writer->row = writer->mark = place;
         writer->outline = outline;
     }
-    writer->checksum = rt_crc32c(writer->checksum, unguarded_of(entry));
+    writer->checksum = rt_crc32c(writer->checksum, unchecksummed_bytes_of(entry));
 }
 
 void offload_fine_writer_end(struct offload_fine_writer *writer, const struct offload_index *index,
@@ -156,7 +156,7 @@ void offload_fine_writer_end(struct offload_fine_writer *writer, const struct of
 
 // Advances `place` (entry id, byte offset) past a row's marks. Returns false if they are missing,
 // malformed or end beyond `limit`.
-static bool marks_pass(struct rt_bytes marks, bool has_checksums, struct offload_place limit,
+static bool marks_skip(struct rt_bytes marks, bool has_checksums, struct offload_place limit,
                        struct offload_place *place) {
     struct rt_reader r = rt_reader_over(marks);
     do {
@@ -196,7 +196,7 @@ static size_t rows_read(struct rt_bytes bytes, bool has_checksums,
     for (; rt_reader_left(&r); count++) {
         struct offload_row row = {.extent.begin = place};
         row.marks = rt_read_bytes(&r, rt_read_varint(&r));
-        if (!outline_read(&r, &row.outline) || !marks_pass(row.marks, has_checksums, limit, &place))
+        if (!outline_read(&r, &row.outline) || !marks_skip(row.marks, has_checksums, limit, &place))
             return 0;
         row.extent.end = place;
         if (rows) rows[count] = row;
@@ -283,7 +283,8 @@ bool offload_fine_verify(const struct offload_fine_index *fine, const struct off
             return false;
         at += OFFLOAD_ENTRY_HEADER_SIZE;
         if (header.size > bytes.size - at) return false;
-        checksum = rt_crc32c(checksum, unguarded_of(RT_BYTES(bytes.data + at, header.size)));
+        checksum =
+            rt_crc32c(checksum, unchecksummed_bytes_of(RT_BYTES(bytes.data + at, header.size)));
         at += header.size;
     }
     return checksum == wanted;

@@ -30,8 +30,8 @@ static const uint32_t data_magic = 0xfbdbabcb, index_magic = 0xde47de47,
                       ledgers_index_magic = 0x3d1fb0bc;
 static const uint8_t padding[] = {0xfe, 0xdc, 0xde, 0xad};
 
-void offload_keys_make(struct offload_keys *keys, int64_t uid_msb, int64_t uid_lsb,
-                       int64_t ledger) {
+void offload_keys_build(struct offload_keys *keys, int64_t uid_msb, int64_t uid_lsb,
+                        int64_t ledger) {
     uint64_t msb = (uint64_t)uid_msb, lsb = (uint64_t)uid_lsb;
     (void)snprintf(
         keys->data, sizeof(keys->data),
@@ -58,7 +58,7 @@ bool offload_key_parse(const char *key, int64_t *uid_msb, int64_t *uid_lsb, int6
     *uid_lsb = (int64_t)halves[1];
     *ledger = strtoll(key + UUID_SIZE + strlen(middle), NULL, 10);
     struct offload_keys keys;  // the same again: nothing was overlooked
-    offload_keys_make(&keys, *uid_msb, *uid_lsb, *ledger);
+    offload_keys_build(&keys, *uid_msb, *uid_lsb, *ledger);
     return *ledger >= 0 && (strcmp(key, keys.data) == 0 || strcmp(key, keys.index) == 0);
 }
 

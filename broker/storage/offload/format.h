@@ -15,7 +15,8 @@ enum { OFFLOAD_BLOCK_HEADER_SIZE = 128, OFFLOAD_ENTRY_HEADER_SIZE = 12, OFFLOAD_
 struct offload_keys {
     char data[OFFLOAD_KEY_SIZE], index[OFFLOAD_KEY_SIZE];
 };
-void offload_keys_make(struct offload_keys *keys, int64_t uid_msb, int64_t uid_lsb, int64_t ledger);
+void offload_keys_build(struct offload_keys *keys, int64_t uid_msb, int64_t uid_lsb,
+                        int64_t ledger);
 // Parses the name of a data or index object. Returns false for the name of any other object.
 bool offload_key_parse(const char *key, int64_t *uid_msb, int64_t *uid_lsb, int64_t *ledger);
 

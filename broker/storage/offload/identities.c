@@ -12,7 +12,7 @@ static struct offload_identities *identities_of(struct meta_record_op *op) {
     return self;
 }
 
-static void finish(struct rt_task *task) {
+static void on_lookup_end(struct rt_task *task) {
     struct offload_identities *self = rt_container_of(task, struct offload_identities, task);
     struct offload_storage *storage = self->storage;
     rt_list_remove(&self->leftover.link);
@@ -21,19 +21,20 @@ static void finish(struct rt_task *task) {
     offload_storage_drop(storage);
 }
 
-static void end(struct offload_identities *self, rt_err err) {
+static void lookup_end(struct offload_identities *self, rt_err err) {
     self->err = err;
-    rt_task_init(&self->task, finish, "offload.identities");
+    rt_task_init(&self->task, on_lookup_end, "offload.identities");
     rt_defer(self->storage->loop, &self->task);
 }
 
 static void metadata_failed(struct offload_identities *self, rt_err err) {
-    end(self, rt_why_set(&self->why, err, "the identity of the cluster or folder is not known: %s",
-                         rt_err_text(err)));
+    lookup_end(self,
+               rt_why_set(&self->why, err, "the identity of the cluster or folder is not known: %s",
+                          rt_err_text(err)));
 }
 
 // Returns true unless the storage is closing, in which case it ends the search.
-static bool may_ask(struct offload_identities *self) {
+static bool query_begin(struct offload_identities *self) {
     self->is_asking = !self->storage->closed;
     if (!self->is_asking) metadata_failed(self, RT_ECANCELED);
     return self->is_asking;
@@ -69,8 +70,8 @@ static void on_changed(struct meta_record_op *op, rt_err err) {
 static void on_marked(struct object_get *get, rt_err err) {
     struct offload_identities *self = rt_container_of(get, struct offload_identities, get);
     self->why = get->why;
-    if (err && err != RT_ENOTFOUND) return end(self, err);
-    if (!may_ask(self)) return;
+    if (err && err != RT_ENOTFOUND) return lookup_end(self, err);
+    if (!query_begin(self)) return;
     meta_record_write(self->storage->records, &self->record, self->path,
                       record_text(self, "marked"), self->record.version, on_changed);
 }
@@ -79,7 +80,7 @@ static void folder_mark(struct offload_identities *self, enum object_marking mar
     struct object_store *store;
     rt_err err = offload_store_for(self->storage, self->settings,
                                    (struct object_mark){self->folder, marking}, &store, &self->why);
-    if (err) return end(self, err);
+    if (err) return lookup_end(self, err);
     self->get = (struct object_get){.key = "mark", .done = on_marked};
     object_get(store, &self->get);
 }
@@ -88,14 +89,14 @@ static void folder_register(struct offload_identities *self) {
     struct rt_random *random = rt_loop_random(self->storage->loop);
     uint64_t high = rt_random_u64(random), low = rt_random_u64(random);
     (void)snprintf(self->folder, sizeof(self->folder), "%016" PRIx64 "%016" PRIx64, high, low);
-    if (!may_ask(self)) return;
+    if (!query_begin(self)) return;
     meta_record_create(self->storage->records, &self->record, self->path,
                        record_text(self, self->is_used ? "used" : "new"), on_changed);
 }
 
 static void on_mark_seen(struct object_get *get, rt_err err) {
     struct offload_identities *self = rt_container_of(get, struct offload_identities, get);
-    if (err && err != RT_ENOTFOUND) return end(self, err);
+    if (err && err != RT_ENOTFOUND) return lookup_end(self, err);
     self->is_used = true;
     folder_register(self);
 }
@@ -104,7 +105,7 @@ static void mark_look(struct offload_identities *self) {
     struct object_store *store;
     rt_err err = offload_store_at(self->storage, self->settings, (struct object_mark){0}, &store,
                                   &self->why);
-    if (err) return end(self, err);
+    if (err) return lookup_end(self, err);
     self->get = (struct object_get){.key = "mark", .done = on_mark_seen};
     object_get(store, &self->get);
 }
@@ -115,14 +116,14 @@ static void on_folder(struct meta_record_op *op, rt_err err) {
     if (err) return metadata_failed(self, err);
     id_copy(self->folder, op->data);
     if (!*self->folder) return metadata_failed(self, RT_ECORRUPT);
-    if (rt_bytes_equal(op->data, record_text(self, "marked"))) return end(self, RT_OK);
+    if (rt_bytes_equal(op->data, record_text(self, "marked"))) return lookup_end(self, RT_OK);
     bool is_new =
         !self->is_used && !self->needs_mark && rt_bytes_equal(op->data, record_text(self, "new"));
     folder_mark(self, is_new ? OBJECT_MARK_CREATED : OBJECT_MARK_EXTENDED);
 }
 
 static void folder_read(struct offload_identities *self) {
-    if (!may_ask(self)) return;
+    if (!query_begin(self)) return;
     meta_record_follow(self->storage->records, &self->record, self->path, &self->arena, NULL,
                        on_folder);
 }
@@ -149,7 +150,7 @@ static void folder_find(struct offload_identities *self) {
     bool is_folder = settings && strcmp(settings->driver, "filesystem") == 0;
     const char *path =
         is_folder ? offload_folder_record_path(settings->folder, &self->arena) : NULL;
-    if (!path) return end(self, RT_OK);
+    if (!path) return lookup_end(self, RT_OK);
     self->path = rt_bytes_of(path);
     folder_read(self);
 }
@@ -176,8 +177,8 @@ void offload_identities_find(struct offload_identities *self) {
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
     rt_err err =
         self->settings ? offload_storage_permits(storage, self->settings, &self->why) : RT_OK;
-    if (err || !storage->records) return end(self, err);
-    if (!may_ask(self)) return;
+    if (err || !storage->records) return lookup_end(self, err);
+    if (!query_begin(self)) return;
     meta_record_read(storage->records, &self->record, rt_bytes_of(storage->instance_path),
                      &self->arena, NULL, on_cluster);
 }

@@ -145,7 +145,7 @@ static const char *key_file_unlisted(const struct judging *self) {
     return !*file || is_same(file, self->own.key_file) || is_listed(self, name) ? NULL : name;
 }
 
-static rt_err refuse(const char *name, const char *key, struct rt_why *why) {
+static rt_err unlisted_refuse(const char *name, const char *key, struct rt_why *why) {
     return rt_why_set(why, RT_EACCESS, "the operator has not listed in %s: %s", key, name);
 }
 
@@ -156,7 +156,7 @@ static rt_err place_refuse(const struct offload_settings *settings, const char *
     if (has_driver(settings, "filesystem") ? !offload_folder_path(settings->folder, arena)
                                            : strpbrk(settings->endpoint, "@?#") != NULL)
         name = "an address that is neither a plain endpoint nor a folder";
-    return refuse(name, key, why);
+    return unlisted_refuse(name, key, why);
 }
 
 static rt_err place_check(const struct judging *self, struct rt_why *why) {
@@ -165,7 +165,7 @@ static rt_err place_check(const struct judging *self, struct rt_why *why) {
     const struct offload_settings *settings = self->settings;
     const char *name = role_unlisted(self);
     if (!name) name = key_file_unlisted(self);
-    if (name) return refuse(name, operators, why);
+    if (name) return unlisted_refuse(name, operators, why);
     if (!has_plain_address(self))
         return rt_why_set(why, RT_EACCESS, "the bucket or the region has no valid name");
     name = place_name(settings, self->arena);
@@ -218,7 +218,7 @@ rt_err offload_places_check_policy(const struct offload_places *places, const js
 
 // Whether the broker's credentials may be used here. The broker only requests objects that it has
 // written, so any bucket is allowed, as long as the server is one that the operator trusts.
-static bool takes_brokers_credentials(const struct judging *self) {
+static bool may_use_brokers_credentials(const struct judging *self) {
     const struct offload_settings *settings = self->settings;
     const char *name = place_name(settings, self->arena);
     if (!*settings->endpoint) return has_plain_address(self);
@@ -236,7 +236,7 @@ bool offload_places_restrict(const struct offload_places *places, const json_t *
     if (loses_role) settings->role = judging.own.role;
     if (loses_file) settings->key_file = judging.own.key_file;
     if (has_own_keys(&judging)) return false;
-    if ((was_operators && has_plain_address(&judging)) || takes_brokers_credentials(&judging))
+    if ((was_operators && has_plain_address(&judging)) || may_use_brokers_credentials(&judging))
         return loses_role || loses_file;
     settings->is_anonymous = true;
     return true;

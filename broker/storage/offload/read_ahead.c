@@ -105,8 +105,8 @@ static void window_fill(struct offload_stream *stream, size_t wanted) {
     }
 }
 
-size_t offload_streams_note(struct offload_streams *streams, struct offload_extent read,
-                            size_t wanted, bool has_waited) {
+size_t offload_streams_record_read(struct offload_streams *streams, struct offload_extent read,
+                                   size_t wanted, bool has_waited) {
     uint64_t now_ns = rt_loop_now(rt_loop_current());
     idle_streams_stop(streams->object->cache, now_ns);
     struct offload_stream *stream = stream_at(streams, read.begin);

@@ -37,8 +37,8 @@ struct offload_place offload_streams_nearer(const struct offload_streams *stream
                                             struct offload_place place, int64_t entry);
 // Notes the entries that a read has returned, and reads ahead. `wanted` is the number of bytes that
 // it would fetch by itself. Returns how many bytes to read ahead in the next ledger.
-size_t offload_streams_note(struct offload_streams *streams, struct offload_extent read,
-                            size_t wanted, bool has_waited);
+size_t offload_streams_record_read(struct offload_streams *streams, struct offload_extent read,
+                                   size_t wanted, bool has_waited);
 // Continues a stream from the previous ledger at the first entry. Returns how many bytes to read
 // ahead in the next ledger.
 size_t offload_streams_enter(struct offload_streams *streams, struct offload_place first,

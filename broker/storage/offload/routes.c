@@ -36,9 +36,9 @@ static struct proto_ml_property property_of(const char *name, const char *value)
     return (struct proto_ml_property){rt_bytes_of(name), rt_bytes_of(value)};
 }
 
-struct proto_ml_offload_driver offload_place_make(const struct offload_storage *storage,
-                                                  const struct offload_settings *settings,
-                                                  const char *folder_id, struct rt_arena *arena) {
+struct proto_ml_offload_driver offload_place_build(const struct offload_storage *storage,
+                                                   const struct offload_settings *settings,
+                                                   const char *folder_id, struct rt_arena *arena) {
     struct proto_ml_property *items = rt_arena_zero(arena, 6, sizeof(*items));
     size_t count = 0;
     if (is_folder(settings->driver)) {
@@ -150,7 +150,8 @@ struct finding {
 };
 
 // Returns the settings with the recorded place instead of their own.
-static struct offload_settings at_record(struct finding *self, struct offload_settings settings) {
+static struct offload_settings recorded_settings(struct finding *self,
+                                                 struct offload_settings settings) {
     const struct proto_ml_offload_driver *place = self->place;
     struct rt_arena *arena = &self->arena;
     const char *driver = rt_arena_text(arena, place->name);
@@ -199,8 +200,8 @@ static bool is_same_server(const struct offload_settings *one, const struct offl
 }
 
 // Adds a route to the recorded bucket at the current endpoint, or to the current folder.
-static void moved_add(struct finding *self, const struct offload_settings *settings,
-                      const struct offload_settings *recorded) {
+static void moved_route_add(struct finding *self, const struct offload_settings *settings,
+                            const struct offload_settings *recorded) {
     struct offload_settings moved = *recorded;
     if (strcasecmp(settings->driver, recorded->driver) != 0) return;
     if (*settings->region) moved.region = settings->region;
@@ -226,21 +227,21 @@ static unsigned likeness_of(struct finding *self, const json_t *broker,
            (strcmp(own.bucket, recorded->bucket) == 0 ? SAME_BUCKET : 0);
 }
 
-static void layer_add(struct finding *self, const json_t *broker,
-                      const struct offload_settings *recorded) {
+static void layer_route_add(struct finding *self, const json_t *broker,
+                            const struct offload_settings *recorded) {
     struct offload_settings own;
     offload_settings_of_broker(broker, recorded->driver, &self->arena, &own);
-    route_add(self, broker, at_record(self, own), true);
+    route_add(self, broker, recorded_settings(self, own), true);
 }
 
 // Adds routes with the broker's credentials. The ledger may have gone to the broker's store before
 // a policy or a dynamic option named other credentials, or to a policy's bucket with the
 // credentials of a former store.
-static void brokers_add(struct finding *self, const struct offload_settings *recorded) {
+static void broker_routes_add(struct finding *self, const struct offload_settings *recorded) {
     const struct offload_storage *storage = self->storage;
     if (is_folder(recorded->driver) || !*recorded->bucket) return;
     const unsigned current = likeness_of(self, storage->broker, recorded);
-    if (current & SAME_BUCKET) layer_add(self, storage->broker, recorded);
+    if (current & SAME_BUCKET) layer_route_add(self, storage->broker, recorded);
     if (current == SAME_PLACE) return;
     const json_t *best = NULL;
     unsigned most = 0;
@@ -251,7 +252,7 @@ static void brokers_add(struct finding *self, const struct offload_settings *rec
         most = likeness;
         best = former;
     }
-    if (best) layer_add(self, best, recorded);
+    if (best) layer_route_add(self, best, recorded);
 }
 
 void offload_routes_find(struct offload_storage *storage, const struct offload_settings *settings,
@@ -260,10 +261,10 @@ void offload_routes_find(struct offload_storage *storage, const struct offload_s
     struct finding finding = {.storage = storage, .place = place, .routes = routes};
     const struct offload_layers none = {0};
     if (!settings) settings = offload_settings_of(storage, &none);
-    const struct offload_settings recorded = at_record(&finding, *settings);
+    const struct offload_settings recorded = recorded_settings(&finding, *settings);
     routes->count = 0;
     route_add(&finding, storage->broker, recorded, true);
-    brokers_add(&finding, &recorded);
-    moved_add(&finding, settings, &recorded);
+    broker_routes_add(&finding, &recorded);
+    moved_route_add(&finding, settings, &recorded);
     rt_arena_fini(&finding.arena);
 }

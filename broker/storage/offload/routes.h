@@ -32,9 +32,9 @@ void offload_routes_find(struct offload_storage *storage, const struct offload_s
                          struct offload_routes *routes);
 
 // Returns the place for the record of a new attempt. `folder_id`: see identities.h.
-struct proto_ml_offload_driver offload_place_make(const struct offload_storage *storage,
-                                                  const struct offload_settings *settings,
-                                                  const char *folder_id, struct rt_arena *arena);
+struct proto_ml_offload_driver offload_place_build(const struct offload_storage *storage,
+                                                   const struct offload_settings *settings,
+                                                   const char *folder_id, struct rt_arena *arena);
 // Whether the place is a folder, which needs no credentials, or a store of the brokers' settings.
 bool offload_place_is_brokers(const struct offload_storage *storage,
                               const struct proto_ml_offload_driver *place);

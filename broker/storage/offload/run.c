@@ -62,7 +62,7 @@ static void selected_each(const struct managed_context *context, const struct ma
     }
 }
 
-static void id_note(void *to, int64_t ledger) {
+static void due_flag_set(void *to, int64_t ledger) {
     (void)ledger;
     *(bool *)to = true;
 }
@@ -70,7 +70,7 @@ static void id_note(void *to, int64_t ledger) {
 bool offload_is_due(const struct managed_context *context, const struct managed_ledger *log,
                     const struct offload_settings *settings) {
     bool is_due = false;
-    selected_each(context, log, settings, &is_due, id_note);
+    selected_each(context, log, settings, &is_due, due_flag_set);
     return is_due;
 }
 
@@ -152,7 +152,7 @@ static bool attempt_complete(struct managed_op *op, struct managed_draft *draft)
     item->offload.time_ms = now_ms(run->context);
     const struct offload_fine_writer *fine = &run->attempt->upload.fine;
     if (!run->attempt->upload.err)  // otherwise only a part of the ledger was read
-        managed_ledger_times_note(draft->arena, item, fine->earliest_ms, fine->latest_ms);
+        managed_ledger_times_record(draft->arena, item, fine->earliest_ms, fine->latest_ms);
     return true;
 }
 
@@ -171,17 +171,17 @@ static void run_end(struct offload_run *run) {
     run->done(run, run->err);
 }
 
-static void ledger_next(struct offload_run *run);
+static void next_ledger_start(struct offload_run *run);
 
 static void ledger_end(struct offload_run *run) {
     attempt_free(run->attempt);
     run->attempt = NULL;
-    ledger_next(run);
+    next_ledger_start(run);
 }
 
 // Records the run's first error. The run goes on with the next ledger, unless `stops` says that it
 // would fail for the same reason.
-static void error_note(struct offload_run *run, rt_err err, const char *why, bool stops) {
+static void error_record(struct offload_run *run, rt_err err, const char *why, bool stops) {
     run->stops |= stops;
     if (run->err) return;
     run->err = err;
@@ -190,7 +190,7 @@ static void error_note(struct offload_run *run, rt_err err, const char *why, boo
 }
 
 static void ledger_failed(struct offload_run *run, rt_err err, const char *why) {
-    error_note(run, err, why, true);
+    error_record(run, err, why, true);
     ledger_end(run);
 }
 
@@ -252,7 +252,7 @@ static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
 // AFTER THE TOPIC WAS LOST while the attempt was being completed, the record tells whether it was
 // completed. If the record does not name the attempt, no other broker deletes its objects.
 
-static bool is_named(struct offload_attempt *attempt, struct rt_bytes data) {
+static bool is_in_record(struct offload_attempt *attempt, struct rt_bytes data) {
     struct broker_log_record record;
     if (broker_record_decode(data, &attempt->arena, &record) ||
         broker_directory_find(&record.directory, attempt->ledger.ledger))
@@ -262,7 +262,7 @@ static bool is_named(struct offload_attempt *attempt, struct rt_bytes data) {
 
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(op, struct offload_attempt, record);
-    bool is_unnamed = err == RT_ENOTFOUND || (!err && !is_named(attempt, op->data));
+    bool is_unnamed = err == RT_ENOTFOUND || (!err && !is_in_record(attempt, op->data));
     if (is_unnamed) return attempt_erase(attempt, on_own_erased);
     on_own_erased(&attempt->erase, RT_OK);
 }
@@ -285,7 +285,7 @@ static void on_completed(struct managed_op *op, rt_err err) {
     if (err && !is_lost && ++run->tries < COMPLETE_TRIES && !run->is_canceled) {
         return rt_timer_backoff(&run->again, RT_RETRY_NORMAL, run->tries);
     }
-    if (is_lost) error_note(run, err, "another broker owns the topic now", true);
+    if (is_lost) error_record(run, err, "another broker owns the topic now", true);
     if (is_lost) return attempt_compare(attempt);
     if (err) return record_failed(run, err);
     if (run->is_gone) return attempt_erase(attempt, on_own_erased);
@@ -320,7 +320,7 @@ static void on_uploaded(struct offload_upload *upload, rt_err err) {
     }
     counts->upload_errors += run != NULL;
     counts->write_errors += upload->is_of_store;
-    if (run) error_note(run, err, upload->why.text, upload->is_of_store);
+    if (run) error_record(run, err, upload->why.text, upload->is_of_store);
     attempt_erase(attempt, on_failed_erased);
 }
 
@@ -339,8 +339,8 @@ static void upload_prepare(struct offload_run *run,
         .instance = attempt->identities.cluster,
         .block_max = run->settings->block_max,
         .done = done};
-    offload_keys_make(&upload->keys, ledger->offload.uid_msb, ledger->offload.uid_lsb,
-                      ledger->ledger);
+    offload_keys_build(&upload->keys, ledger->offload.uid_msb, ledger->offload.uid_lsb,
+                       ledger->ledger);
 }
 
 static void on_begun(struct managed_op *op, rt_err err) {
@@ -377,8 +377,8 @@ static void on_custody(struct offload_custody_ask *ask, rt_err err) {
         // A random UUID (version 4).
         .uid_msb = (int64_t)((msb & ~UINT64_C(0xf000)) | 0x4000),
         .uid_lsb = (int64_t)((lsb & ~(UINT64_C(3) << 62)) | UINT64_C(2) << 62),
-        .driver = offload_place_make(run->context->offload, run->settings, identities->folder,
-                                     &attempt->arena)};
+        .driver = offload_place_build(run->context->offload, run->settings, identities->folder,
+                                      &attempt->arena)};
     record_change(run, attempt_begin, on_begun);
 }
 
@@ -445,7 +445,7 @@ static void on_bookies_read(struct offload_upload *upload, rt_err err) {
         return record_complete(run);
     }
     rt_why_prepend(&upload->why, err, "the objects of the last attempt may be the only copy");
-    error_note(run, err, upload->why.text, false);
+    error_record(run, err, upload->why.text, false);
     ledger_end(run);
 }
 
@@ -480,7 +480,7 @@ static void on_confirmed(struct managed_op *op, rt_err err) {
 
 // THE RUN
 
-static void turn_begin(struct offload_turn *turn) {
+static void on_turn_granted(struct offload_turn *turn) {
     struct offload_attempt *attempt = rt_container_of(turn, struct offload_attempt, turn);
     struct offload_run *run = attempt->run;
     if (!run) return attempt_free(attempt);
@@ -501,7 +501,7 @@ static void turn_begin(struct offload_turn *turn) {
         attempt_new(run);
 }
 
-static void ledger_next(struct offload_run *run) {
+static void next_ledger_start(struct offload_run *run) {
     if (run->stops || run->is_canceled || !run->next) return run_end(run);
     struct offload_attempt *attempt = RT_NEW(struct offload_attempt);
     run->next--;
@@ -510,26 +510,26 @@ static void ledger_next(struct offload_run *run) {
     attempt->context = run->context;
     attempt->settings = run->settings;
     attempt->is_busy = attempt->is_waiting = true;
-    attempt->turn.begin = turn_begin;
+    attempt->turn.begin = on_turn_granted;
     run->attempt = attempt;
     offload_storage_hold(run->context->offload);
     offload_turn_wait(run->context->offload, &attempt->turn);
 }
 
 // Begins or ends the run, or tries again to complete an attempt.
-static void again_fire(struct rt_timer *timer) {
+static void continue_fire(struct rt_timer *timer) {
     struct offload_run *run = rt_container_of(timer, struct offload_run, again);
     if (run->attempt) return record_complete(run);
     if (run->is_begun || run->is_canceled) return run_end(run);
     run->is_begun = true;
     ids_fill(run);
     run->next = run->ids.size / sizeof(int64_t);
-    ledger_next(run);
+    next_ledger_start(run);
 }
 
 void offload_run_start(struct offload_run *run) {
     run->failed_ledger = run->last_ledger = -1;
-    rt_timer_init(&run->again, run->context->loop, again_fire, "offload.run");
+    rt_timer_init(&run->again, run->context->loop, continue_fire, "offload.run");
     rt_timer_after(&run->again, 0);
 }
 

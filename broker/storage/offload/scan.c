@@ -37,12 +37,12 @@ bool offload_scan_is_orphan(const struct offload_scan_object *object) {
 
 // ONE OBJECT: its metadata, then the record of its topic, then the deletion
 
-static void worker_next(struct worker *worker);
+static void next_object_check(struct worker *worker);
 
 static void object_end(struct worker *worker, enum offload_scan_status status, const char *reason) {
     worker->object->status = status;
     worker->object->reason = rt_arena_text(&worker->scan->arena, rt_bytes_of(reason));
-    worker_next(worker);
+    next_object_check(worker);
 }
 
 static void on_deleted(struct object_delete *delete, rt_err err) {
@@ -129,7 +129,7 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
         return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
     if (!offload_scan_is_orphan(worker->object))
         return object_end(worker, worker->object->status, "");
-    broker_kept_guard_ask(&worker->guard, walk->path, true, on_guard);
+    broker_kept_guard_check(&worker->guard, walk->path, true, on_guard);
 }
 
 static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
@@ -192,7 +192,7 @@ static void workers_drop(struct offload_scan *scan) {
     scan->done(scan, RT_OK);
 }
 
-static void worker_next(struct worker *worker) {
+static void next_object_check(struct worker *worker) {
     struct offload_scan *scan = worker->scan;
     rt_arena_fini(&worker->arena);
     worker->arena = (struct rt_arena){0};
@@ -220,7 +220,7 @@ static void workers_start(struct offload_scan *scan) {
     for (unsigned i = 0; i < WORKERS; i++) {
         struct worker *worker = RT_NEW(struct worker);
         worker->scan = scan;
-        worker_next(worker);
+        next_object_check(worker);
     }
     workers_drop(scan);
 }
@@ -240,14 +240,16 @@ static void scan_fail(struct offload_scan *scan, rt_err err) {
     scan->done(scan, err);
 }
 
-static void on_listed(struct object_list *list, rt_err err) {
-    struct offload_scan *scan = rt_container_of(list, struct offload_scan, list);
-    scan->why = list->why;
+static void on_listed(struct object_list *objects_list, rt_err err) {
+    struct offload_scan *scan = rt_container_of(objects_list, struct offload_scan, list);
+    scan->why = objects_list->why;
     if (err) return scan_fail(scan, err);
-    scan->objects = rt_arena_zero(&scan->arena, list->entry_count + 1, sizeof(*scan->objects));
-    scan->next = list->next ? rt_arena_text(&scan->arena, rt_bytes_of(list->next)) : NULL;
-    for (size_t i = 0; i < list->entry_count; i++) {
-        const struct object_entry *entry = &list->entries[i];
+    scan->objects =
+        rt_arena_zero(&scan->arena, objects_list->entry_count + 1, sizeof(*scan->objects));
+    scan->next =
+        objects_list->next ? rt_arena_text(&scan->arena, rt_bytes_of(objects_list->next)) : NULL;
+    for (size_t i = 0; i < objects_list->entry_count; i++) {
+        const struct object_entry *entry = &objects_list->entries[i];
         if (rt_bytes_starts_with(rt_bytes_of(entry->key), RT_BYTES_LITERAL(OFFLOAD_CLAIM_PREFIX)))
             continue;
         scan->objects[scan->count++] = (struct offload_scan_object){
@@ -267,7 +269,7 @@ static void on_listed(struct object_list *list, rt_err err) {
     workers_start(scan);
 }
 
-static void list(struct offload_scan *scan) {
+static void objects_list(struct offload_scan *scan) {
     scan->list = (struct object_list){.after = scan->after, .done = on_listed};
     object_list(scan->store, &scan->list);
 }
@@ -280,14 +282,14 @@ static void on_root(struct meta_record_op *root, rt_err err) {
         return scan_fail(scan, err);
     }
     scan->founded_ms = (uint64_t)root->made_ms;
-    list(scan);
+    objects_list(scan);
 }
 
 static void on_custody(struct offload_custody_ask *ask, rt_err err) {
     struct offload_scan *scan = rt_container_of(ask, struct offload_scan, custody);
     scan->why = ask->why;
     if (err) return scan_fail(scan, err);
-    if (scan->deletes_older) return list(scan);
+    if (scan->deletes_older) return objects_list(scan);
     meta_record_read(scan->context->records, &scan->root, RT_BYTES_LITERAL("/managed-ledgers"),
                      &scan->arena, NULL, on_root);
 }
@@ -301,7 +303,7 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
         offload_store_at(storage, scan->settings, (struct object_mark){0}, &scan->store,
                          &scan->why))
         return scan_fail(scan, RT_EINVAL);
-    if (!scan->deletes) return list(scan);
+    if (!scan->deletes) return objects_list(scan);
     scan->custody = (struct offload_custody_ask){
         .storage = storage, .store = scan->store, .deletes = true, .done = on_custody};
     offload_custody_ask(&scan->custody);

@@ -59,7 +59,7 @@ static void own_names_drop(json_t *merged, const json_t *from) {
     }
 }
 
-static void members_take(json_t *merged, const json_t *from) {
+static void members_merge(json_t *merged, const json_t *from) {
     const char *name;
     json_t *value;
     own_names_drop(merged, from);
@@ -76,7 +76,7 @@ const struct offload_old_member offload_old_members[] = {
 
 // Merges the namespace's older members. A threshold of -1 is skipped as unset, while a lag of -1
 // means "never".
-static void old_members_take(json_t *merged, const json_t *record) {
+static void old_members_merge(json_t *merged, const json_t *record) {
     for (const struct offload_old_member *old = offload_old_members; old->name; old++) {
         json_t *value = json_object_get(record, old->name);
         bool is_lag = strcmp(old->name, "offload_deletion_lag_ms") == 0;
@@ -116,10 +116,10 @@ static void google_endpoint_check(json_t *merged, const json_t *broker) {
 
 json_t *offload_layers_merge(const struct offload_layers *layers) {
     json_t *merged = json_object();
-    members_take(merged, layers->broker);
-    old_members_take(merged, layers->space);
-    members_take(merged, json_object_get(layers->space, "offload_policies"));
-    members_take(merged, layers->topic);
+    members_merge(merged, layers->broker);
+    old_members_merge(merged, layers->space);
+    members_merge(merged, json_object_get(layers->space, "offload_policies"));
+    members_merge(merged, layers->topic);
     google_endpoint_check(merged, layers->broker);
     // Only the broker's layer sets this: a tenant must not turn its bucket into a host that gets
     // the broker's credentials.
@@ -134,7 +134,8 @@ json_t *offload_layers_merge(const struct offload_layers *layers) {
 // VALUES
 
 // Finds a member under the driver's own name, or else the general one. NULL or "" count as absent.
-static const json_t *member(const json_t *merged, const struct driver *driver, const char *name) {
+static const json_t *member_find(const json_t *merged, const struct driver *driver,
+                                 const char *name) {
     char own[OWN_NAME_SIZE];
     const json_t *value = own_name_print(driver, name, own) ? json_object_get(merged, own) : NULL;
     if (!value || (json_is_string(value) && !json_string_length(value)))
@@ -142,7 +143,7 @@ static const json_t *member(const json_t *merged, const struct driver *driver, c
     return value;
 }
 
-static const char *text(const json_t *value, struct rt_arena *arena) {
+static const char *text_or_empty(const json_t *value, struct rt_arena *arena) {
     return json_is_string(value) ? rt_arena_text(arena, rt_bytes_of(json_string_value(value))) : "";
 }
 
@@ -161,26 +162,27 @@ static int64_t between(int64_t value, int64_t low, int64_t high) {
 
 void offload_settings_read(const json_t *merged, struct rt_arena *arena,
                            struct offload_settings *settings) {
-    const char *name = text(json_object_get(merged, "managedLedgerOffloadDriver"), arena);
+    const char *name = text_or_empty(json_object_get(merged, "managedLedgerOffloadDriver"), arena);
     const struct driver *driver = driver_find(rt_bytes_of(name));
     bool is_google = driver && driver->prefix && driver->prefix[0] == 'g';
-#define MEMBER(name) member(merged, driver, "managedLedgerOffload" name)
+#define MEMBER(name) member_find(merged, driver, "managedLedgerOffload" name)
     // Read whatever the driver, since older ledgers may be in Google's store.
-    const char *key_file =
-        text(json_object_get(merged, "gcsManagedLedgerOffloadServiceAccountKeyFile"), arena);
-    const char *uri = text(json_object_get(merged, "fileSystemURI"), arena);
+    const char *key_file = text_or_empty(
+        json_object_get(merged, "gcsManagedLedgerOffloadServiceAccountKeyFile"), arena);
+    const char *uri = text_or_empty(json_object_get(merged, "fileSystemURI"), arena);
     *settings = (struct offload_settings){
         .driver = driver ? driver->name : "",
-        .bucket = text(MEMBER("Bucket"), arena),
-        .region = text(MEMBER("Region"), arena),
-        .endpoint = text(MEMBER("ServiceEndpoint"), arena),
-        .key_id = text(json_object_get(merged, "s3ManagedLedgerOffloadCredentialId"), arena),
+        .bucket = text_or_empty(MEMBER("Bucket"), arena),
+        .region = text_or_empty(MEMBER("Region"), arena),
+        .endpoint = text_or_empty(MEMBER("ServiceEndpoint"), arena),
+        .key_id =
+            text_or_empty(json_object_get(merged, "s3ManagedLedgerOffloadCredentialId"), arena),
         .key_secret =
-            text(json_object_get(merged, "s3ManagedLedgerOffloadCredentialSecret"), arena),
-        .role = text(MEMBER("Role"), arena),
-        .role_session = text(MEMBER("RoleSessionName"), arena),
+            text_or_empty(json_object_get(merged, "s3ManagedLedgerOffloadCredentialSecret"), arena),
+        .role = text_or_empty(MEMBER("Role"), arena),
+        .role_session = text_or_empty(MEMBER("RoleSessionName"), arena),
         .folder = uri,
-        .tenant = text(json_object_get(merged, "tenant"), arena),
+        .tenant = text_or_empty(json_object_get(merged, "tenant"), arena),
         .key_file = key_file,
         .bucket_in_host = json_is_true(json_object_get(merged, "bucketInHost")),
         .block_max = (uint64_t)between(

@@ -25,7 +25,8 @@ struct offload_settings_item {
     struct rt_bytes key;
 };
 
-static const struct offload_settings *item_of(struct offload_storage *storage, json_t *merged) {
+static const struct offload_settings *settings_intern(struct offload_storage *storage,
+                                                      json_t *merged) {
     struct rt_buf key = {0};
     struct offload_settings_item *item;
     rt_json_print(merged, &key);
@@ -46,7 +47,7 @@ const struct offload_settings *offload_settings_of(struct offload_storage *stora
     struct offload_layers all = *layers;
     all.broker = storage->broker;
     if (!storage->places.are_guarded) all.tenant = (struct rt_bytes){0};
-    return item_of(storage, offload_layers_merge(&all));
+    return settings_intern(storage, offload_layers_merge(&all));
 }
 
 // STORES. The key has all settings that tell one store from another.
@@ -153,18 +154,18 @@ rt_err offload_store_at(struct offload_storage *storage, const struct offload_se
 
 // UPLOADS AT A TIME
 
-static void turn_begin(struct rt_task *task) {
+static void on_turn_granted(struct rt_task *task) {
     struct offload_turn *turn = rt_container_of(task, struct offload_turn, task);
     turn->begin(turn);
 }
 
-static void turns_go_on(struct offload_storage *storage) {
+static void turns_grant(struct offload_storage *storage) {
     while (storage->uploading < storage->uploads_max && !rt_list_is_empty(&storage->waiting)) {
         struct offload_turn *turn =
             rt_container_of(rt_list_pop_front(&storage->waiting), struct offload_turn, link);
         storage->uploading++;
         turn->has_place = true;
-        rt_task_init(&turn->task, turn_begin, "offload.turn");
+        rt_task_init(&turn->task, on_turn_granted, "offload.turn");
         rt_defer(storage->loop, &turn->task);
     }
 }
@@ -172,7 +173,7 @@ static void turns_go_on(struct offload_storage *storage) {
 void offload_turn_wait(struct offload_storage *storage, struct offload_turn *turn) {
     turn->has_place = false;
     rt_list_push_back(&storage->waiting, &turn->link);
-    turns_go_on(storage);
+    turns_grant(storage);
 }
 
 void offload_turn_end(struct offload_storage *storage, struct offload_turn *turn) {
@@ -181,7 +182,7 @@ void offload_turn_end(struct offload_storage *storage, struct offload_turn *turn
     else
         rt_list_remove(&turn->link);
     turn->has_place = false;
-    turns_go_on(storage);
+    turns_grant(storage);
 }
 
 // OPENING AND CLOSING
@@ -226,7 +227,8 @@ void offload_storage_identify(struct offload_storage *storage, struct meta_recor
     rt_arena_fini(&arena);
 }
 
-void offload_storage_guard(struct offload_storage *storage, const struct offload_places *places) {
+void offload_storage_set_places(struct offload_storage *storage,
+                                const struct offload_places *places) {
     struct rt_arena *lists = &storage->lists;
     rt_arena_clear(lists);
     storage->places = (struct offload_places){
@@ -285,7 +287,7 @@ static void grace_fire(struct rt_timer *timer) {
     if (!storage->is_given_up) return rt_timer_after(timer, GRACE_MS * RT_NS_PER_MS);
     rt_timer_after(timer, GIVEN_UP_POLL_MS * RT_NS_PER_MS);  // for the requests that follow
     for (struct offload_store *item = storage->stores; item; item = item->hh.next)
-        object_store_give_up(item->store);
+        object_store_cancel_all(item->store);
 }
 
 void offload_storage_close(struct offload_storage *storage, struct rt_task *closed) {

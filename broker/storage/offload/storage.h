@@ -90,7 +90,8 @@ void offload_storage_identify(struct offload_storage *storage, struct meta_recor
                               const char *ledgers);
 // Sets the lists of permitted locations, which it copies. They apply to everything that begins from
 // now on.
-void offload_storage_guard(struct offload_storage *storage, const struct offload_places *places);
+void offload_storage_set_places(struct offload_storage *storage,
+                                const struct offload_places *places);
 // offload_places_check with the lists of the storage.
 rt_err offload_storage_permits(const struct offload_storage *storage,
                                const struct offload_settings *settings, struct rt_why *why);

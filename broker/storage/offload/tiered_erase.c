@@ -57,8 +57,8 @@ static struct erasing *erasing_new(const struct managed_source_erase *erase) {
     self->storage = erase->context->offload;
     self->ledger = erase->ledger->ledger;
     self->has_uploads = !offload->complete;
-    offload_keys_make(&self->keys, offload->uid_msb, offload->uid_lsb,
-                      offload_ledger_id(erase->ledger));
+    offload_keys_build(&self->keys, offload->uid_msb, offload->uid_lsb,
+                       offload_ledger_id(erase->ledger));
     const struct rt_bytes lender = offload_place_lender(&offload->driver);
     self->is_borrowed = lender.size && !offload_custody_inherits(self->storage, lender);
     self->permit.id = rt_siphash((uint64_t)self->ledger, 1, rt_bytes_of(self->keys.data));
@@ -80,7 +80,7 @@ static bool is_deferral(rt_err err) {
 
 // Returns the route whose error counts, or NULL. One success at the recorded place is enough. At
 // another place, only an unreachable store is worth a retry.
-static const struct offload_route *route_failed(const struct erasing *self) {
+static const struct offload_route *failed_route_find(const struct erasing *self) {
     const struct offload_route *failed = &self->routes[0].route;
     for (unsigned i = 0; i < self->route_count; i++) {
         if (self->routes[i].is_done && self->routes[i].route.is_recorded) failed = NULL;
@@ -93,9 +93,9 @@ static const struct offload_route *route_failed(const struct erasing *self) {
     return failed;
 }
 
-static void try_drop(struct erasing *self) {
+static void pending_drop(struct erasing *self) {
     if (--self->pending) return;
-    const struct offload_route *failed = route_failed(self);
+    const struct offload_route *failed = failed_route_find(self);
     if (failed && is_deferral(failed->err)) {
         self->storage->counts.deferred++;
         return self->done(self, failed->err);
@@ -125,10 +125,10 @@ static void on_deleted(struct object_delete *delete, rt_err err) {
     own->is_done = !err;
     own->route.err = err;
     own->route.why = delete->why;
-    try_drop(self);
+    pending_drop(self);
 }
 
-static void on_asked(struct offload_custody_ask *ask, rt_err err) {
+static void on_custody(struct offload_custody_ask *ask, rt_err err) {
     struct route_erasing *own = rt_container_of(ask, struct route_erasing, ask);
     struct erasing *self = own->erasing;
     own->delete = (struct object_delete){
@@ -136,11 +136,11 @@ static void on_asked(struct offload_custody_ask *ask, rt_err err) {
     if (!err) return object_delete(own->route.store, &own->delete);
     own->route.err = err;
     own->route.why = ask->why;
-    try_drop(self);
+    pending_drop(self);
 }
 
-static void try_begun(struct rt_task *task) {
-    try_drop(rt_container_of(task, struct erasing, task));
+static void on_deletes_started(struct rt_task *task) {
+    pending_drop(rt_container_of(task, struct erasing, task));
 }
 
 // Deletes the objects on all routes if `refusal` is RT_OK. Otherwise all routes fail with that
@@ -154,11 +154,13 @@ static void routes_delete(struct erasing *self, rt_err refusal) {
                 rt_why_set(&own->route.why, refusal, "a backup or a standby may need the objects");
         if (own->is_done || !own->route.store || refusal) continue;
         self->pending++;
-        own->ask = (struct offload_custody_ask){
-            .storage = self->storage, .store = own->route.store, .deletes = true, .done = on_asked};
+        own->ask = (struct offload_custody_ask){.storage = self->storage,
+                                                .store = own->route.store,
+                                                .deletes = true,
+                                                .done = on_custody};
         offload_custody_ask(&own->ask);
     }
-    rt_task_init(&self->task, try_begun, "offload.erase");
+    rt_task_init(&self->task, on_deletes_started, "offload.erase");
     rt_defer(self->storage->loop, &self->task);
 }
 

@@ -36,7 +36,7 @@ static void tiered_free(struct tiered *tiered) {
 
 // THE RESULT
 
-static void result_give(struct tiered_search *search, struct tiered *tiered, rt_err err) {
+static void open_complete(struct tiered_search *search, struct tiered *tiered, rt_err err) {
     struct managed_source_open *open = search->open;
     search->open = NULL;
     open->pending = NULL;
@@ -54,15 +54,15 @@ static void search_drop(struct tiered_search *search) {
                         "an offloaded ledger cannot be read ledger=%" PRId64 " err=%s: %s",
                         search->ledger, rt_err_name(search->err), search->why.text);
     }
-    if (search->open) result_give(search, NULL, search->err);
+    if (search->open) open_complete(search, NULL, search->err);
     rt_arena_fini(&search->arena);
     rt_free(search);
     offload_storage_drop(storage);
 }
 
-static void cancel_run(struct rt_task *task) {
+static void on_canceled(struct rt_task *task) {
     struct tiered_search *search = rt_container_of(task, struct tiered_search, cancel);
-    if (search->open) result_give(search, NULL, RT_ECANCELED);
+    if (search->open) open_complete(search, NULL, RT_ECANCELED);
     search_drop(search);
 }
 
@@ -71,7 +71,7 @@ void offload_tiered_cancel_open(struct managed_source_open *open) {
     if (!search || search->is_canceled) return;
     search->is_canceled = true;
     search->pending++;
-    rt_task_init(&search->cancel, cancel_run, "offload.cancel");
+    rt_task_init(&search->cancel, on_canceled, "offload.cancel");
     rt_defer(search->storage->loop, &search->cancel);
 }
 
@@ -101,7 +101,7 @@ static void route_failed(struct tiered *tiered, rt_err err) {
 
 // Decodes the fine index. Without one the ledger is read like one that Pulsar has offloaded: just
 // as correctly, but at a higher cost.
-static void fine_index_take(struct tiered *tiered) {
+static void fine_index_load(struct tiered *tiered) {
     const struct offload_object *object = &tiered->object;
     rt_err err = offload_fine_decode(&tiered->index, &tiered->arena, &tiered->fine);
     if (err == RT_ECORRUPT && rt_log_allows(&tiered->storage->log, "offload"))
@@ -122,8 +122,8 @@ static void route_succeeded(struct tiered *tiered) {
         object->size = tiered->index.data_size;
         offload_object_open(object);
         offload_streams_init(&tiered->streams, object);
-        fine_index_take(tiered);
-        result_give(search, tiered, RT_OK);
+        fine_index_load(tiered);
+        open_complete(search, tiered, RT_OK);
     } else {
         tiered_free(tiered);
     }
@@ -132,7 +132,7 @@ static void route_succeeded(struct tiered *tiered) {
 
 // ONE ROUTE
 
-static void object_look(struct tiered *tiered, const char *key,
+static void object_stat(struct tiered *tiered, const char *key,
                         void (*done)(struct object_get *get, rt_err err)) {
     tiered->get = (struct object_get){.key = key, .done = done};
     object_get(tiered->route.store, &tiered->get);
@@ -178,7 +178,7 @@ static void on_index(struct object_get *get, rt_err err) {
     // A folder of Pulsar has no mark, and so looks like one that is not mounted.
     bool may_be_pulsars = tiered->is_index_unknown && !tiered->route.has_folder_id;
     if (search->open && search->hadoop_key && (err == RT_ENOTFOUND || may_be_pulsars))
-        return object_look(tiered, search->hadoop_key, on_hadoop_file);
+        return object_stat(tiered, search->hadoop_key, on_hadoop_file);
     if (!err) err = index_check(get);
     if (!err) rt_buf_append(&tiered->index_bytes, rt_slice_bytes(get->data));
     rt_slice_drop(&get->data);
@@ -192,7 +192,7 @@ static void on_index(struct object_get *get, rt_err err) {
                                &get->why);
     if (err) return route_failed(tiered, rt_why_prefix(&get->why, err, "%s", tiered->keys.index));
     if (!tiered->route.is_recorded || (search->open && search->open->checks_size))
-        return object_look(tiered, tiered->keys.data, on_data);
+        return object_stat(tiered, tiered->keys.data, on_data);
     route_succeeded(tiered);
 }
 
@@ -234,7 +234,7 @@ void offload_tiered_open(struct managed_source_open *open) {
     struct offload_routes routes;
     struct offload_keys keys;
     offload_routes_find(storage, settings, &offload->driver, &routes);
-    offload_keys_make(&keys, offload->uid_msb, offload->uid_lsb, offload_ledger_id(open->ledger));
+    offload_keys_build(&keys, offload->uid_msb, offload->uid_lsb, offload_ledger_id(open->ledger));
     *search = (struct tiered_search){
         .storage = storage, .open = open, .ledger = open->ledger->ledger, .pending = routes.count};
     search->is_unfinished = !offload->complete;
@@ -268,7 +268,7 @@ static void on_object_closed(struct rt_task *task) {
     tiered_free(rt_container_of(task, struct tiered, task));
 }
 
-static void release_run(struct rt_task *task) {
+static void on_released(struct rt_task *task) {
     struct tiered *tiered = rt_container_of(task, struct tiered, task);
     rt_task_init(&tiered->task, on_object_closed, "offload.closed");
     offload_streams_fini(&tiered->streams);
@@ -278,6 +278,6 @@ static void release_run(struct rt_task *task) {
 // May be called while a read completes, so the object is closed in a later turn.
 void offload_tiered_release(struct managed_source *source) {
     struct tiered *tiered = rt_container_of(source, struct tiered, source);
-    rt_task_init(&tiered->task, release_run, "offload.release");
+    rt_task_init(&tiered->task, on_released, "offload.release");
     rt_defer(tiered->storage->loop, &tiered->task);
 }

@@ -32,7 +32,7 @@ static struct offload_place entry_at(int64_t entry) {
     return (struct offload_place){entry, UINT64_MAX};
 }
 
-static void place_note(struct tiered *tiered, struct offload_place place) {
+static void chunk_start_record(struct tiered *tiered, struct offload_place place) {
     if (!tiered->starts) return;
     struct offload_place *start = &tiered->starts[place.offset / tiered->object.chunk_size];
     if (!start->offset || place.offset < start->offset) *start = place;
@@ -130,9 +130,9 @@ static void reading_end(struct reading *self, rt_err err) {
                         " err=%s: %s",
                         tiered->ledger, self->at.entry, rt_err_name(err), self->range.why.text);
     } else if (read->count && !self->row && !tiered->is_canceled) {
-        tiered->source.next_bytes =
-            offload_streams_note(&tiered->streams, (struct offload_extent){self->begin, self->at},
-                                 size_wanted(self, self->begin), self->has_waited);
+        tiered->source.next_bytes = offload_streams_record_read(
+            &tiered->streams, (struct offload_extent){self->begin, self->at},
+            size_wanted(self, self->begin), self->has_waited);
     }
     rt_free(self);
     done(read, err);
@@ -140,7 +140,7 @@ static void reading_end(struct reading *self, rt_err err) {
 
 // Readers may skip the first entry of a read that fails, so entries in front of the damage are
 // returned.
-static void corrupt(struct reading *self, const char *what) {
+static void corruption_report(struct reading *self, const char *what) {
     if (self->read->count) return reading_end(self, RT_OK);
     rt_why_write(&self->range.why, "%s: %s at offset %" PRIu64, self->tiered->keys.data, what,
                  self->at.offset);
@@ -154,28 +154,28 @@ static bool has_checksum(struct rt_bytes payload) {
 
 // Handles a damaged header. Also drops the previous entry, whose wrong length may be the cause,
 // unless a checksum has verified it.
-static void header_corrupt(struct reading *self, const char *what) {
+static void bad_header_report(struct reading *self, const char *what) {
     struct ledger_read *read = self->read;
     if (read->count && !self->tiered->fine.has_checksums &&
         !has_checksum(rt_slice_bytes(read->entries[read->count - 1].payload))) {
         rt_slice_drop(&read->entries[--read->count].payload);
         self->at = self->last;
     }
-    corrupt(self, what);
+    corruption_report(self, what);
 }
 
 // GOING FROM ENTRY TO ENTRY
 
-static void reading_run(struct reading *self);
+static void reading_advance(struct reading *self);
 
 static void on_range(struct offload_range *range, rt_err err) {
     struct reading *self = rt_container_of(range, struct reading, range);
     if (err) return reading_end(self, err);
-    reading_run(self);
+    reading_advance(self);
 }
 
 // Reads at least these bytes into memory, unless there are entries to return already.
-static void range_need(struct reading *self, uint64_t offset, uint64_t size) {
+static void range_fetch(struct reading *self, uint64_t offset, uint64_t size) {
     struct tiered *tiered = self->tiered;
     if (self->read->count) return reading_end(self, RT_OK);
     if (tiered->is_canceled) return reading_end(self, RT_ECANCELED);
@@ -227,16 +227,16 @@ static void entry_add(struct reading *self, struct rt_slice payload) {
 enum step { STEP_NEXT, STEP_OVER };
 
 // Takes or skips the entry of this header.
-static enum step entry_take(struct reading *self, const struct offload_entry *entry) {
+static enum step entry_consume(struct reading *self, const struct offload_entry *entry) {
     struct tiered *tiered = self->tiered;
     struct ledger_read *read = self->read;
     uint64_t whole = OFFLOAD_ENTRY_HEADER_SIZE + (uint64_t)entry->size;
     struct rt_slice payload;
     if (entry->entry != self->at.entry || whole > tiered->object.size - self->at.offset) {
-        header_corrupt(self, "another entry than the index says");
+        bad_header_report(self, "another entry than the index says");
         return STEP_OVER;
     }
-    place_note(tiered, self->at);
+    chunk_start_record(tiered, self->at);
     if (self->at.entry >= read->first) {
         if (read->count && read->size_max && self->size + entry->size > read->size_max) {
             reading_end(self, RT_OK);
@@ -244,12 +244,12 @@ static enum step entry_take(struct reading *self, const struct offload_entry *en
         }
         if (!offload_object_has(&tiered->object, self->at.offset + OFFLOAD_ENTRY_HEADER_SIZE,
                                 entry->size, &payload)) {
-            range_need(self, self->at.offset, whole);
+            range_fetch(self, self->at.offset, whole);
             return STEP_OVER;
         }
         if (!is_intact(tiered, rt_slice_bytes(payload))) {
             rt_slice_drop(&payload);
-            corrupt(self, "a damaged entry");
+            corruption_report(self, "a damaged entry");
             return STEP_OVER;
         }
         entry_add(self, payload);
@@ -271,14 +271,14 @@ static enum step mark_verify(struct reading *self) {
     const size_t size = (size_t)(mark.end.offset - mark.begin.offset);
     struct rt_slice bytes;
     if (!offload_object_has(object, mark.begin.offset, size, &bytes)) {
-        range_need(self, mark.begin.offset, size);
+        range_fetch(self, mark.begin.offset, size);
         return STEP_OVER;
     }
     bool is_right =
         offload_fine_verify(&tiered->fine, &tiered->index, entry, rt_slice_bytes(bytes));
     rt_slice_drop(&bytes);
     if (!is_right) {
-        corrupt(self, "entries with a wrong checksum");
+        corruption_report(self, "entries with a wrong checksum");
         return STEP_OVER;
     }
     object->verified_begin = mark.begin.offset;
@@ -286,7 +286,7 @@ static enum step mark_verify(struct reading *self) {
     return STEP_NEXT;
 }
 
-static void reading_run(struct reading *self) {
+static void reading_advance(struct reading *self) {
     struct tiered *tiered = self->tiered;
     const int64_t last = last_wanted(self);
     enum step step = STEP_NEXT;
@@ -297,13 +297,13 @@ static void reading_run(struct reading *self) {
         if (mark_verify(self) == STEP_OVER) return;
         uint64_t left = tiered->object.size - self->at.offset;
         // The padding at the end of the second to last block may be shorter than a header.
-        if (left < sizeof(header)) return header_corrupt(self, "the end of the object");
+        if (left < sizeof(header)) return bad_header_report(self, "the end of the object");
         if (!offload_object_peek(&tiered->object, self->at.offset, sizeof(header), header))
-            return range_need(self, self->at.offset, sizeof(header));
+            return range_fetch(self, self->at.offset, sizeof(header));
         if (offload_entry_decode(header, &entry))
-            step = entry_take(self, &entry);
+            step = entry_consume(self, &entry);
         else if (!block_skip(self))
-            return header_corrupt(self, "padding in place of an entry");
+            return bad_header_report(self, "padding in place of an entry");
     }
 }
 
@@ -312,9 +312,9 @@ static void reading_start(struct rt_task *task) {
     int64_t first = self->read->first;
     if (!self->at.offset) self->at.entry = first;  // a check has chosen its place
     if (first > self->tiered->index.ledger.last_entry)
-        return corrupt(self, "the index has fewer entries than the topic");
+        return corruption_report(self, "the index has fewer entries than the topic");
     if (!self->at.offset) self->at = place_find(self->tiered, first);
-    reading_run(self);
+    reading_advance(self);
 }
 
 static struct reading *reading_new(struct managed_source *source, struct ledger_read *read,
@@ -385,7 +385,7 @@ void offload_tiered_cancel_reads(struct managed_source *source) {
 // too, so its header is the one with its id and the right size.
 enum { SHORT_CHUNKS = 4 };  // a way that is read as a whole, since it shows any damage on it
 
-static bool last_is_there(const struct reading *self) {
+static bool has_last_entry(const struct reading *self) {
     const struct offload_range *range = &self->range;
     struct rt_slice tail;
     bool is_found = false;
@@ -403,7 +403,7 @@ static bool last_is_there(const struct reading *self) {
 
 static void on_tail(struct offload_range *range, rt_err err) {
     struct reading *self = rt_container_of(range, struct reading, range);
-    if (err || last_is_there(self)) return reading_end(self, err);
+    if (err || has_last_entry(self)) return reading_end(self, err);
     self->at.offset = 0;
     reading_start(&self->task);  // it is larger than the tail, or damaged
 }

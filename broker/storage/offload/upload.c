@@ -49,7 +49,7 @@ void offload_upload_cancel(struct offload_upload *upload) {
     upload->is_canceled = true;
 }
 
-static bool is_ended(struct offload_upload *upload) {
+static bool stop_if_failed(struct offload_upload *upload) {
     if (upload->is_canceled && !upload->err) upload->err = RT_ECANCELED;
     if (upload->err) upload_stop(upload);
     return upload->err != RT_OK;
@@ -77,24 +77,24 @@ static void object_compare(struct offload_upload *upload, const char *key, uint6
 }
 
 // Returns whether the upload goes on.
-static bool is_compared(struct offload_upload *upload, rt_err err, uint64_t size,
-                        struct rt_bytes wanted) {
+static bool comparison_complete(struct offload_upload *upload, rt_err err, uint64_t size,
+                                struct rt_bytes wanted) {
     upload->is_reading = false;
     if (!err) err = object_check(&upload->get, size, wanted);
     rt_slice_drop(&upload->get.data);
     if (err) store_failed(upload, err, &upload->get.why);
-    return !err && !is_ended(upload);
+    return !err && !stop_if_failed(upload);
 }
 
 static void on_data_compared(struct object_get *get, rt_err err) {
     struct offload_upload *upload = rt_container_of(get, struct offload_upload, get);
     struct rt_bytes tail = rt_buf_bytes(&upload->buffers[!upload->filling]);
-    if (is_compared(upload, err, upload->size, tail)) upload_end(upload);
+    if (comparison_complete(upload, err, upload->size, tail)) upload_end(upload);
 }
 
 static void on_index_compared(struct object_get *get, rt_err err) {
     struct offload_upload *upload = rt_container_of(get, struct offload_upload, get);
-    if (!is_compared(upload, err, upload->index.size, rt_buf_bytes(&upload->index))) return;
+    if (!comparison_complete(upload, err, upload->index.size, rt_buf_bytes(&upload->index))) return;
     // The last bytes that were sent are still in memory.
     size_t tail = upload->buffers[!upload->filling].size;
     object_compare(upload, upload->keys.data, upload->size - tail, tail, on_data_compared);
@@ -127,10 +127,10 @@ static void on_index_put(struct object_put *put, rt_err err) {
     upload->is_writing = false;
     if (err && !is_written) upload->is_put = false;  // the end has failed
     if (err) return store_failed(upload, err, &put->why);
-    if (is_written && is_ended(upload)) return;
+    if (is_written && stop_if_failed(upload)) return;
     if (is_written) return object_put_end(put);
     upload->is_put = false;
-    if (is_ended(upload)) return;
+    if (stop_if_failed(upload)) return;
     object_compare(upload, upload->keys.index, 0, upload->index.size, on_index_compared);
 }
 
@@ -152,23 +152,23 @@ static void on_data_ended(struct object_put *put, rt_err err) {
     struct offload_upload *upload = rt_container_of(put, struct offload_upload, put);
     upload->is_put = false;
     if (err) return store_failed(upload, err, &put->why);
-    if (is_ended(upload)) return;
+    if (stop_if_failed(upload)) return;
     upload->size = upload->writer.size;
     index_put(upload);
 }
 
-static void upload_go_on(struct offload_upload *upload);
+static void upload_continue(struct offload_upload *upload);
 
 static void on_written(struct object_put *put, rt_err err) {
     struct offload_upload *upload = rt_container_of(put, struct offload_upload, put);
     upload->is_writing = false;
     if (err) return store_failed(upload, err, &put->why);
-    if (!is_ended(upload)) upload_go_on(upload);
+    if (!stop_if_failed(upload)) upload_continue(upload);
 }
 
 // READING THE LEDGER
 
-static rt_err entries_take(struct offload_upload *upload) {
+static rt_err entries_buffer(struct offload_upload *upload) {
     const struct ledger_read *read = &upload->read;
     struct rt_buf *out = &upload->buffers[upload->filling];
     rt_err err = RT_OK;
@@ -202,10 +202,10 @@ static void on_read(struct ledger_read *read, rt_err err) {
         ledger_read_fini(read);
         return upload_fail(upload, err, &why);
     }
-    err = entries_take(upload);
+    err = entries_buffer(upload);
     ledger_read_fini(read);
     if (err) return upload_fail(upload, err, NULL);
-    if (!is_ended(upload)) upload_go_on(upload);
+    if (!stop_if_failed(upload)) upload_continue(upload);
 }
 
 static void entries_read(struct offload_upload *upload) {
@@ -231,7 +231,7 @@ static void data_end(struct offload_upload *upload) {
 }
 
 // Sends the buffer that was filled, and fills the other one meanwhile.
-static void upload_go_on(struct offload_upload *upload) {
+static void upload_continue(struct offload_upload *upload) {
     struct rt_buf *full = &upload->buffers[upload->filling];
     if (upload->is_reading || upload->is_writing) return;
     if (!upload->store) rt_buf_clear(full);
@@ -251,7 +251,7 @@ static void on_opened(struct ledger_open *open, rt_err err) {
     struct offload_upload *upload = rt_container_of(open, struct offload_upload, open);
     if (err) return upload_fail(upload, err, &open->why);
     upload->source = open->ledger;
-    if (is_ended(upload)) return;
+    if (stop_if_failed(upload)) return;
     int64_t entries = ledger_last_confirmed(upload->source) + 1;
     uint64_t payload = (uint64_t)ledger_length(upload->source);
     if (!entries || entries < upload->entries_min) {
@@ -262,11 +262,11 @@ static void on_opened(struct ledger_open *open, rt_err err) {
     }
     offload_writer_init(&upload->writer, entries, payload, upload->block_max);
     offload_fine_writer_init(&upload->fine, payload);
-    if (!upload->store) return upload_go_on(upload);
+    if (!upload->store) return upload_continue(upload);
     put_begin(upload, upload->keys.data, "data",
               payload + (uint64_t)entries * OFFLOAD_ENTRY_HEADER_SIZE + OFFLOAD_BLOCK_HEADER_SIZE,
               on_written);
-    upload_go_on(upload);
+    upload_continue(upload);
 }
 
 void offload_upload_start(struct offload_upload *upload) {

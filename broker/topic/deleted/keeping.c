@@ -88,7 +88,7 @@ static bool has_messages(struct broker_topic *topic) {
     return broker_ledger_list_last(spans) > broker_ledger_list_first(spans) || compaction;
 }
 
-static bool is_of_users(const struct broker_topic *topic) {
+static bool is_user_topic(const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     return name->is_persistent && topic->log && !broker_topic_is_system(topic) &&
            !broker_name_is_staging(name) && !broker_name_holds_delays(name) &&
@@ -136,7 +136,7 @@ static bool has_origins(const struct broker_topic *topic) {
 }
 
 void broker_keeping_begin(struct broker_topic *topic) {
-    if (!broker_keeping_ms(topic->topics) || !is_of_users(topic)) return;
+    if (!broker_keeping_ms(topic->topics) || !is_user_topic(topic)) return;
     const bool is_empty = !topic->err && !has_messages(topic);
     if (is_empty && topic->name.partition < 0) return;
     if (obstacle_of(topic)) {
@@ -183,7 +183,7 @@ static void record_read(struct broker_keeping *self, const char *path, meta_reco
 
 // THE MOVE
 
-static void on_witness(struct meta_record_op *op, rt_err err) {
+static void on_move_checked(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err == RT_ENOTFOUND && (self->err == RT_ETOOBIG || self->err == RT_EIO))
         return keeping_refuse(self, "the metadata service does not take its record");
@@ -195,7 +195,7 @@ static void on_moved(struct meta_record_op *op, rt_err err) {
     if (!err) return keeping_end(self, RT_OK);
     self->err = err;
     meta_record_follow(self->records, op, self->changes[self->cursor_count + 2].path, NULL, NULL,
-                       on_witness);
+                       on_move_checked);
 }
 
 static void records_move(struct meta_record_op *op, rt_err err) {
@@ -227,7 +227,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
 
 // THE RECORDS OF THE LOG. The commit checks their versions, so a stale read makes it fail.
 
-static void cursor_next(struct broker_keeping *self);
+static void next_cursor_read(struct broker_keeping *self);
 
 static void on_cursor(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
@@ -236,10 +236,10 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
                         rt_arena_text(&self->arena, self->cursors[self->at]),
                         broker_kept_encode(op->data));
     self->changes[++self->at].version = op->version;
-    cursor_next(self);
+    next_cursor_read(self);
 }
 
-static void cursor_next(struct broker_keeping *self) {
+static void next_cursor_read(struct broker_keeping *self) {
     if (self->at == self->cursor_count)
         return meta_record_stat(self->records, &self->record, RT_BYTES_LITERAL(BROKER_KEPT_ROOT),
                                 on_root);
@@ -291,7 +291,7 @@ static void on_log(struct meta_record_op *op, rt_err err) {
     self->changes[0].verb = META_RECORD_CHECK;
     self->changes[self->cursor_count + 1].made_zxid = 0;
     self->at = 0;
-    cursor_next(self);
+    next_cursor_read(self);
 }
 
 static void on_cursors(struct meta_record_op *op, rt_err err) {
@@ -360,7 +360,7 @@ static void queue_read(struct broker_keeping *self) {
 
 // Stores the JSON object that was read under `key`. Returns false if it has ended the operation
 // instead.
-static bool object_take(struct broker_keeping *self, rt_err err, const char *key) {
+static bool json_member_store(struct broker_keeping *self, rt_err err, const char *key) {
     json_t *object = NULL;
     if (!err && !rt_json_parse(self->record.data, &object, NULL) && json_is_object(object))
         return json_object_set_new(self->kept, key, object) == 0;
@@ -372,25 +372,25 @@ static bool object_take(struct broker_keeping *self, rt_err err, const char *key
     return false;
 }
 
-static void on_whole(struct meta_record_op *op, rt_err err) {
+static void on_partitioned(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err != RT_ENOTFOUND) {
-        if (!object_take(self, err, "whole")) return;
+        if (!json_member_store(self, err, "whole")) return;
         identity_set(self, op);
     }
     schemas_read(self);
 }
 
-static void on_space(struct meta_record_op *op, rt_err err) {
+static void on_namespace(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     struct rt_buf path = {0};
     char id[BROKER_NAMESPACE_ID_SIZE];
-    if (!object_take(self, err, "space")) return;
+    if (!json_member_store(self, err, "space")) return;
     broker_namespace_id(op, json_object_get(self->kept, "space"), id);
     json_object_set_new(self->kept, "spaceId", json_string(id));
     if (self->topic->name.partition < 0) return queue_read(self);
     broker_partitions_path(&self->topic->name, &path);
-    record_read(self, rt_arena_text(&self->arena, rt_buf_bytes(&path)), on_whole);
+    record_read(self, rt_arena_text(&self->arena, rt_buf_bytes(&path)), on_partitioned);
     rt_buf_fini(&path);
 }
 
@@ -405,7 +405,7 @@ static void on_tenant(struct meta_record_op *op, rt_err err) {
     struct broker_keeping *self = keeping_of(op);
     if (err && err != RT_ENOTFOUND) return keeping_end(self, err);
     json_object_set_new(self->kept, "tenantMs", json_integer(err ? -1 : op->made_ms));
-    policies_read(self, broker_name_namespace(&self->topic->name), on_space);
+    policies_read(self, broker_name_namespace(&self->topic->name), on_namespace);
 }
 
 static void on_sealed(struct managed_op *op, rt_err err) {

@@ -64,19 +64,19 @@ static struct broker_consumer *active_choose(const struct broker_subscription *s
     return nearest;
 }
 
-static void tell(struct broker_consumer *consumer) {
+static void active_notify(struct broker_consumer *consumer) {
     if (consumer->subscription->type == BROKER_SUB_FAILOVER)
         consumer->events->activated(consumer, consumer == consumer->subscription->active);
 }
 
-static void takeover(struct broker_subscription *subscription) {
+static void takeover_apply(struct broker_subscription *subscription) {
     rt_timer_cancel(&subscription->takeover);
-    rt_list_each (node, &subscription->consumers) tell(consumer_of(node));
+    rt_list_each (node, &subscription->consumers) active_notify(consumer_of(node));
     broker_subscription_rewind(subscription);
 }
 
 void broker_takeover_fire(struct rt_timer *timer) {
-    takeover(rt_container_of(timer, struct broker_subscription, takeover));
+    takeover_apply(rt_container_of(timer, struct broker_subscription, takeover));
 }
 
 // With Failover, a new active consumer is notified and gets entries after a delay. Entries of
@@ -89,10 +89,10 @@ void broker_active_update(struct broker_subscription *subscription,
     bool waits = chosen && subscription->type == BROKER_SUB_FAILOVER && topic->name.is_persistent &&
                  topic->settings.failover_delay_ms;
     subscription->active = chosen;
-    if (has_changed && !waits) return takeover(subscription);
+    if (has_changed && !waits) return takeover_apply(subscription);
     if (rt_timer_is_armed(&subscription->takeover)) return;
     if (has_changed)
         rt_timer_after(&subscription->takeover, topic->settings.failover_delay_ms * RT_NS_PER_MS);
     else if (joined)
-        tell(joined);
+        active_notify(joined);
 }

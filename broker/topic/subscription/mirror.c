@@ -51,7 +51,7 @@ void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_m
     managed_cursor_set_number(mirror->cursor, IDLE_NUMBER, &is_idle);
 }
 
-bool broker_subscription_only_shows(const struct broker_subscription *subscription) {
+bool broker_subscription_is_display_only(const struct broker_subscription *subscription) {
     const struct broker_settings *settings = &subscription->topic->settings;
     return subscription->is_mirror &&
            (!settings->has_own_retention || (settings->retention_ms && settings->retention_bytes) ||

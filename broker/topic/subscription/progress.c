@@ -24,7 +24,7 @@ uint64_t broker_subscription_first_new(const struct broker_subscription *subscri
                    : subscription->next;
 }
 
-void broker_subscription_due(struct broker_subscription *subscription, uint64_t ordinal) {
+void broker_subscription_mark_due(struct broker_subscription *subscription, uint64_t ordinal) {
     if (!broker_subscription_is_shared(subscription) || !subscription->consumer_count ||
         ordinal >= broker_subscription_first_new(subscription) ||
         broker_acks_has(broker_subscription_acks(subscription), ordinal))

@@ -60,7 +60,7 @@ void broker_redeliveries_forget(struct broker_subscription *subscription) {
 // TAKING ENTRIES BACK
 
 // Returns true if a feature keeps the entry that comes back.
-static bool parts_keep(const struct broker_returned *returned) {
+static bool is_kept_by_feature(const struct broker_returned *returned) {
     struct broker_topic *topic = returned->subscription->topic;
     BROKER_HAPPENED(topic, BROKER_EVENT_RETURNED, returned->ordinal, returned->ordinal,
                     .subscription = returned->subscription, .consumer = returned->consumer,
@@ -81,7 +81,7 @@ static void entry_give_back(struct broker_subscription *subscription,
     const struct broker_returned returned = {subscription, pending->consumer, ordinal, slot, cause};
     if (cause == BROKER_RETURN_REFUSED) redelivery_count(subscription, ordinal);
     broker_pending_drop(subscription, pending);
-    if (parts_keep(&returned)) return;
+    if (is_kept_by_feature(&returned)) return;
     if (subscription->type == BROKER_SUB_KEY_SHARED &&
         !has_bug(subscription, BROKER_BUG_LATE_AGAIN))
         broker_keys_wait(&subscription->keys, slot, ordinal);
@@ -129,7 +129,7 @@ void broker_subscription_return(struct broker_subscription *subscription, uint64
     if (broker_subscription_is_shared(subscription)) {
         const struct broker_returned returned = {
             .subscription = subscription, .ordinal = ordinal, .cause = BROKER_RETURN_ABORTED};
-        if (!parts_keep(&returned)) broker_subscription_due(subscription, ordinal);
+        if (!is_kept_by_feature(&returned)) broker_subscription_mark_due(subscription, ordinal);
         return;
     }
     if (ordinal < broker_subscription_first_new(subscription))

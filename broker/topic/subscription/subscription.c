@@ -98,7 +98,7 @@ void broker_subscription_free(struct broker_subscription *subscription) {
 
 // Flags a queue's cursor if a reset brings acknowledged entries back. No count would show that,
 // since the queue may be reopened only after other entries were acknowledged.
-static void queue_rewind_note(struct broker_subscription *subscription, uint64_t done) {
+static void queue_rewind_record(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     int64_t flags = 0;
     if (!broker_acks_next_acked(acks, done + 1) && !acks->batches) return;
@@ -112,7 +112,7 @@ void broker_subscription_reset(struct broker_subscription *subscription, uint64_
     // The subscription has consumers if it was deleted and created again since the caller
     // disconnected them.
     broker_subscription_disconnect(subscription);
-    if (subscription->cursor) queue_rewind_note(subscription, done);
+    if (subscription->cursor) queue_rewind_record(subscription, done);
     if (subscription->cursor)
         managed_cursor_reset(subscription->cursor, done);
     else

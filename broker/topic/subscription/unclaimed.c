@@ -68,8 +68,8 @@ static bool is_subscribed(const struct broker_topic *topic,
 
 // THE RECORD
 
-static bool ordinal_take(const struct broker_topic *topic, struct rt_bytes *text,
-                         uint64_t *ordinal) {
+static bool ordinal_parse(const struct broker_topic *topic, struct rt_bytes *text,
+                          uint64_t *ordinal) {
     struct proto_ml_position position;
     if (!proto_decimal_read(proto_text_take(text, ':'), &position.ledger) ||
         !proto_decimal_read(proto_text_take(text, ','), &position.entry))
@@ -82,9 +82,9 @@ static bool ordinal_take(const struct broker_topic *topic, struct rt_bytes *text
 static struct record record_load(const struct broker_topic *topic) {
     struct rt_bytes text = managed_ledger_property(topic->log, PROPERTY);
     struct record record = {0};
-    if (!text.size ||
-        (ordinal_take(topic, &text, &record.early.before) &&
-         ordinal_take(topic, &text, &record.early.last) && ordinal_take(topic, &text, &record.had)))
+    if (!text.size || (ordinal_parse(topic, &text, &record.early.before) &&
+                       ordinal_parse(topic, &text, &record.early.last) &&
+                       ordinal_parse(topic, &text, &record.had)))
         return record;
     return (struct record){.early.last = last_of(topic)};
 }
@@ -129,7 +129,7 @@ static void record_save(struct broker_topic *topic, struct record record,
 
 // Returns the range without its trimmed or expired entries. A ledger's age counts from its closing,
 // as for any retention.
-static struct range unexpired(const struct broker_topic *topic, struct range range) {
+static struct range unexpired_range(const struct broker_topic *topic, struct range range) {
     range.before = most(range.before, broker_ledger_list_first(managed_ledger_spans(topic->log)));
     if (is_empty(range)) return range;
     const uint64_t now_ms = broker_stats_now_ms(topic->topics);
@@ -146,7 +146,7 @@ static struct range late_range(const struct broker_topic *topic, const struct re
     if (is_subscribed(topic, NULL)) return (struct range){0};
     const struct broker_part *part = broker_part_of(topic, &broker_part_unclaimed);
     const uint64_t own = part ? rt_container_of(part, struct own_writes, part)->before : UINT64_MAX;
-    return unexpired(topic, (struct range){record->had, least(last_of(topic), own)});
+    return unexpired_range(topic, (struct range){record->had, least(last_of(topic), own)});
 }
 
 static uint64_t next_in(struct range range, uint64_t after) {
@@ -157,7 +157,7 @@ static uint64_t next_in(struct range range, uint64_t after) {
 uint64_t broker_topic_next_unclaimed(const struct broker_topic *topic, uint64_t after) {
     if (!broker_topic_keeps_unclaimed(topic)) return UINT64_MAX;
     const struct record record = record_load(topic);
-    return least(next_in(unexpired(topic, record.early), after),
+    return least(next_in(unexpired_range(topic, record.early), after),
                  next_in(late_range(topic, &record), after));
 }
 
@@ -174,7 +174,7 @@ static void before_cursor_create(struct broker_topic *topic, struct rt_bytes sub
                                  struct broker_cursor_change *change) {
     if (!is_followed(topic, subscription)) return;
     struct record record = record_load(topic);
-    const struct range early = unexpired(topic, record.early);
+    const struct range early = unexpired_range(topic, record.early);
     struct range late = late_range(topic, &record);
     late.last = least(late.last, broker_cursor_creation_start(change));
     if (is_empty(late)) return;
@@ -200,7 +200,7 @@ static void before_subscription_close(struct broker_subscription *subscription, 
     struct broker_topic *topic = subscription->topic;
     if (!deletes || !subscription->cursor || topic->keeping ||
         !is_followed(topic, rt_bytes_of(subscription->name)) ||
-        is_subscribed(topic, subscription) || broker_topic_subscribing(topic))
+        is_subscribed(topic, subscription) || broker_topic_subscribing_count(topic))
         return;
     struct record record = record_load(topic);
     record.had = last_of(topic);

@@ -213,7 +213,7 @@ static void batch_ended(struct meta_log *log, struct meta_log_batch *batch) {
     meta_log_claim_file_write(log, (struct raft_needs){.log = version});
     meta_log_upkeep_start(log);
     batch_start(log);
-    meta_log_maybe_close(log);
+    meta_log_close_if_idle(log);
 }
 
 static void batch_written(struct rt_file_op *op, rt_err err) {
@@ -228,7 +228,7 @@ static void batch_written(struct rt_file_op *op, rt_err err) {
         log->writing = NULL;
         batch_recycle(log, batch);
         meta_log_fail(log, err, "writing the log");
-        meta_log_maybe_close(log);
+        meta_log_close_if_idle(log);
         return;
     }
     batch_ended(log, batch);

@@ -54,7 +54,7 @@ static void claim_encode(struct meta_log *log) {
 
 // Ignores RT_ENOSPACE: a copy-on-write file system needs space even to overwrite, and an older
 // claim does no harm. Reopens the file, since a handle accepts no write after a failed one.
-static rt_err failure_of(struct meta_log *log, rt_err err) {
+static rt_err write_error_handle(struct meta_log *log, rt_err err) {
     struct rt_file *failed = log->claim_file.file, *fresh;
     if (err != RT_ENOSPACE) return err;
     err = rt_file_open_now(log->machine, rt_file_path(failed), OPEN_FLAGS, &fresh, NULL);
@@ -67,7 +67,8 @@ static rt_err failure_of(struct meta_log *log, rt_err err) {
 rt_err meta_log_claim_file_write_now(struct meta_log *log) {
     if (!log->claim_file.file) return RT_OK;
     claim_encode(log);
-    return failure_of(log, rt_file_write_now(log->claim_file.file, 0, log->claim_file.part));
+    return write_error_handle(log,
+                              rt_file_write_now(log->claim_file.file, 0, log->claim_file.part));
 }
 
 rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, struct rt_why *why) {
@@ -86,15 +87,15 @@ static void versions_report(struct meta_log *log, struct raft_needs durable) {
         log->events->log_written(log->events, durable.log);
 }
 
-static void written(struct rt_file_op *op, rt_err err) {
+static void on_written(struct rt_file_op *op, rt_err err) {
     struct meta_log *log = rt_container_of(op, struct meta_log, claim_file.op);
     const struct raft_needs durable = log->claim_file.writing;
     log->claim_file.is_writing = false;
-    err = failure_of(log, err);
+    err = write_error_handle(log, err);
     if (err) meta_log_fail(log, err, "writing the claim file");
     if (log->claim_file.is_wanted) meta_log_claim_file_write(log, (struct raft_needs){0});
     versions_report(log, durable);
-    meta_log_maybe_close(log);
+    meta_log_close_if_idle(log);
 }
 
 void meta_log_claim_file_write(struct meta_log *log, struct raft_needs durable) {
@@ -108,5 +109,5 @@ void meta_log_claim_file_write(struct meta_log *log, struct raft_needs durable) 
     claim->is_writing = true;
     claim->writing = claim->waiting;
     claim->waiting = (struct raft_needs){0};
-    rt_file_write(&claim->op, claim->file, 0, &claim->part, 1, false, written);
+    rt_file_write(&claim->op, claim->file, 0, &claim->part, 1, false, on_written);
 }

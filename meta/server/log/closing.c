@@ -60,11 +60,11 @@ void meta_log_files_close_now(struct meta_log *log) {
     log->lock = NULL;
 }
 
-static void close_run(struct rt_work *work) {
+static void close_on_worker(struct rt_work *work) {
     meta_log_files_close_now(rt_container_of(work, struct meta_log, close_work));
 }
 
-static void close_done(struct rt_work *work) {
+static void on_close_done(struct rt_work *work) {
     struct meta_log *log = rt_container_of(work, struct meta_log, close_work);
     struct rt_loop *loop = log->loop;
     struct rt_task *closed = log->closed;
@@ -74,7 +74,7 @@ static void close_done(struct rt_work *work) {
     rt_post(loop, closed);
 }
 
-void meta_log_maybe_close(struct meta_log *log) {
+void meta_log_close_if_idle(struct meta_log *log) {
     if (!log->is_closing || log->is_ended) return;
     bool is_written = !log->writing && (log->failed || rt_list_is_empty(&log->queue));
     if (!is_written || log->loads || log->upkeep.is_busy || log->claim_file.is_writing) return;
@@ -83,7 +83,7 @@ void meta_log_maybe_close(struct meta_log *log) {
         return;
     }
     log->is_ended = true;
-    rt_work_submit(&log->close_work, log->loop, close_run, close_done, "log.close");
+    rt_work_submit(&log->close_work, log->loop, close_on_worker, on_close_done, "log.close");
 }
 
 void meta_log_close(struct meta_log *log, struct rt_task *closed) {
@@ -92,7 +92,7 @@ void meta_log_close(struct meta_log *log, struct rt_task *closed) {
     log->closed = closed;
     rt_timer_cancel(&log->claim_timer);
     if (log->is_waiting) meta_log_upkeep_start(log);  // a last attempt
-    meta_log_maybe_close(log);
+    meta_log_close_if_idle(log);
 }
 
 void meta_log_close_now(struct meta_log *log) {

@@ -37,7 +37,7 @@ static void written(struct rt_file_op *op, rt_err err) {
     hard->is_writing = false;
     if (err) {
         meta_log_fail(log, err, "writing the hard state");
-        meta_log_maybe_close(log);
+        meta_log_close_if_idle(log);
         return;
     }
     hard->stored = hard->slot;
@@ -46,7 +46,7 @@ static void written(struct rt_file_op *op, rt_err err) {
     meta_log_claim_file_write(
         log, (struct raft_needs){.hard_state = is_news ? hard->version_written : 0});
     if (hard->is_wanted) meta_log_hard_write(log);
-    meta_log_maybe_close(log);
+    meta_log_close_if_idle(log);
 }
 
 void meta_log_hard_write(struct meta_log *log) {

@@ -72,7 +72,7 @@ static void load_done(struct rt_work *work) {
     raft_payload_drop(&load->block->payload);
     rt_free(load);
     meta_log_upkeep_start(log);
-    meta_log_maybe_close(log);
+    meta_log_close_if_idle(log);
 }
 
 static void nothing_run(struct rt_work *work) {

@@ -164,7 +164,7 @@ void meta_log_batch_free(struct meta_log_batch *batch);
 void meta_log_free(struct meta_log *log);
 void meta_log_files_close_now(struct meta_log *log);
 void meta_log_fail(struct meta_log *log, rt_err err, const char *what);  // reports the failure once
-void meta_log_maybe_close(struct meta_log *log);
+void meta_log_close_if_idle(struct meta_log *log);
 
 // log_segments.c
 struct meta_log_segment *meta_log_segment_new(struct meta_log *log, uint64_t number, uint64_t salt);

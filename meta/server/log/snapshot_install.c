@@ -37,7 +37,7 @@ static void prepare_done(struct rt_work *work) {
     struct meta_snapshots *snapshots = rt_container_of(job, struct meta_snapshots, installing);
     job->is_busy = false;
     if (snapshots->is_closing) {
-        meta_snapshots_maybe_close(snapshots);
+        meta_snapshots_close_if_idle(snapshots);
         return;
     }
     rt_err err = job->err ? job->err : exchange(snapshots, &job->why);

@@ -63,7 +63,7 @@ void meta_snapshots_advance(struct meta_snapshots *snapshots, struct raft_positi
 
 // DELETING: snapshots replaced by newer ones, and the store replaced by an installed snapshot.
 
-static void removal_run(struct rt_work *work) {
+static void removal_on_worker(struct rt_work *work) {
     struct meta_snapshot_removal *away = rt_container_of(work, struct meta_snapshot_removal, work);
     struct meta_snapshots *snapshots = rt_container_of(away, struct meta_snapshots, away);
     rt_err err = RT_OK;
@@ -86,14 +86,14 @@ static void removed_free(struct rt_list *list) {
     }
 }
 
-static void removal_done(struct rt_work *work) {
+static void on_removal_done(struct rt_work *work) {
     struct meta_snapshot_removal *away = rt_container_of(work, struct meta_snapshot_removal, work);
     struct meta_snapshots *snapshots = rt_container_of(away, struct meta_snapshots, away);
     removed_free(&away->removed);
     away->is_busy = false;
     meta_snapshots_remove_old(snapshots);
     meta_install_start(snapshots);
-    meta_snapshots_maybe_close(snapshots);
+    meta_snapshots_close_if_idle(snapshots);
 }
 
 void meta_snapshots_remove_old(struct meta_snapshots *snapshots) {
@@ -113,7 +113,8 @@ void meta_snapshots_remove_old(struct meta_snapshots *snapshots) {
     away->ends_exchange = away->exchange_waits;
     away->exchange_waits = false;
     away->is_busy = true;
-    rt_work_submit(&away->work, snapshots->loop, removal_run, removal_done, "snapshots.remove");
+    rt_work_submit(&away->work, snapshots->loop, removal_on_worker, on_removal_done,
+                   "snapshots.remove");
 }
 
 // PUBLISHING
@@ -155,11 +156,11 @@ void meta_snapshots_free(struct meta_snapshots *snapshots) {
     rt_free(snapshots);
 }
 
-static void close_run(struct rt_work *work) {
+static void close_on_worker(struct rt_work *work) {
     meta_receiving_end_now(rt_container_of(work, struct meta_snapshots, close_work));
 }
 
-static void close_done(struct rt_work *work) {
+static void on_close_done(struct rt_work *work) {
     struct meta_snapshots *snapshots = rt_container_of(work, struct meta_snapshots, close_work);
     struct rt_loop *loop = snapshots->loop;
     struct rt_task *closed = snapshots->closed;
@@ -167,12 +168,12 @@ static void close_done(struct rt_work *work) {
     rt_post(loop, closed);
 }
 
-void meta_snapshots_maybe_close(struct meta_snapshots *snapshots) {
+void meta_snapshots_close_if_idle(struct meta_snapshots *snapshots) {
     if (!snapshots->is_closing || snapshots->is_ended) return;
     bool is_busy = snapshots->taking.is_busy || snapshots->installing.is_busy ||
                    snapshots->receiving.is_busy || snapshots->away.is_busy || snapshots->reads;
     if (is_busy) return;
     snapshots->is_ended = true;
-    rt_work_submit(&snapshots->close_work, snapshots->loop, close_run, close_done,
+    rt_work_submit(&snapshots->close_work, snapshots->loop, close_on_worker, on_close_done,
                    "snapshots.close");
 }

@@ -179,7 +179,7 @@ static void receive_done(struct rt_work *work) {
     chunk_free(chunk);
     if (!snapshots->is_closing) snapshots->events->chunk_written(snapshots->events, &event);
     receive_start(snapshots);
-    meta_snapshots_maybe_close(snapshots);
+    meta_snapshots_close_if_idle(snapshots);
 }
 
 static void receive_start(struct meta_snapshots *snapshots) {

@@ -199,7 +199,7 @@ static void read_done(struct rt_work *work) {
     raft_payload_drop(&read->block->payload);
     if (read->sender) sender_drop(read->sender);
     rt_free(read);
-    meta_snapshots_maybe_close(snapshots);
+    meta_snapshots_close_if_idle(snapshots);
 }
 
 void meta_sender_read(struct meta_snapshots *snapshots, const struct raft_snapshot_effect *effect) {

@@ -202,7 +202,7 @@ static void taking_ended(struct rt_work *work) {
     if (!snapshots->is_closing) snapshots->events->taken(snapshots->events, err, at.index);
     if (!err) meta_snapshots_advance(snapshots, at);
     meta_install_start(snapshots);
-    meta_snapshots_maybe_close(snapshots);
+    meta_snapshots_close_if_idle(snapshots);
 }
 
 static void checkpoint_done(struct rt_work *work) {
@@ -279,5 +279,5 @@ void meta_snapshots_close(struct meta_snapshots *snapshots, struct rt_task *clos
     snapshots->installing.is_wanted = false;
     meta_senders_close(snapshots);
     meta_receiving_drop(snapshots);
-    meta_snapshots_maybe_close(snapshots);
+    meta_snapshots_close_if_idle(snapshots);
 }

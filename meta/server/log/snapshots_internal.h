@@ -108,7 +108,7 @@ struct meta_snapshot *meta_snapshot_find(struct meta_snapshots *snapshots, struc
 void meta_snapshot_add(struct meta_snapshots *snapshots, struct raft_position at);
 void meta_snapshots_advance(struct meta_snapshots *snapshots, struct raft_position at);
 void meta_snapshots_remove_old(struct meta_snapshots *snapshots);
-void meta_snapshots_maybe_close(struct meta_snapshots *snapshots);
+void meta_snapshots_close_if_idle(struct meta_snapshots *snapshots);
 // Turns the directory `from`, which is complete and synced, into the snapshot at the manifest's
 // position.
 rt_err meta_snapshot_publish_now(struct meta_snapshots *snapshots, const char *from,

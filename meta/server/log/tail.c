@@ -33,24 +33,24 @@ void meta_log_segment_next(struct meta_log *log, enum meta_segment_kind kind,
 
 // RELEASING SEGMENTS
 
-static void retire(struct meta_log *log, struct meta_log_segment *segment) {
+static void segment_retire(struct meta_log *log, struct meta_log_segment *segment) {
     rt_list_remove(&segment->link);
     rt_list_push_back(&log->retired, &segment->link);
 }
 
-static void cut_back(struct meta_log *log, struct meta_log_segment *from) {
+static void segments_cut_back(struct meta_log *log, struct meta_log_segment *from) {
     uint64_t last = from->header.kind == META_SEGMENT_RESETS ? 0 : from->header.base.index;
     rt_list_each_safe (link, &log->segments) {
         struct meta_log_segment *segment = meta_log_segment_at(link);
         if (segment == from) return;
         if (segment->last > last) segment->last = last;
-        if (segment->last <= segment->header.base.index) retire(log, segment);
+        if (segment->last <= segment->header.base.index) segment_retire(log, segment);
     }
 }
 
 void meta_log_segment_begun(struct meta_log *log, struct meta_log_segment *segment) {
     if (segment->header.kind == META_SEGMENT_RESETS) log->base = segment->header.base;
-    cut_back(log, segment);
+    segments_cut_back(log, segment);
     meta_log_segments_release(log);
 }
 
@@ -61,7 +61,7 @@ void meta_log_segments_release(struct meta_log *log) {
         struct meta_log_segment *segment = meta_log_segment_at(link);
         bool is_over = segment->header.id.number < log->written->header.id.number;
         if (!is_over || segment->last > log->released) break;
-        retire(log, segment);
+        segment_retire(log, segment);
     }
     if (rt_list_is_empty(&log->segments)) return;
     log->base = meta_log_segment_at(log->segments.next)->header.base;

@@ -155,7 +155,7 @@ static void job_done(struct rt_work *work) {
         rt_flush_later(log->loop, &log->flush);
         meta_log_upkeep_start(log);
     }
-    meta_log_maybe_close(log);
+    meta_log_close_if_idle(log);
 }
 
 // Returns the first segment without a file: one that a batch waits for, or else the next future

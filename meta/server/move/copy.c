@@ -182,7 +182,7 @@ static bool has_line(struct rt_bytes lines, struct rt_bytes line) {
     return false;
 }
 
-static void ledger_root_note(struct meta_copy *copy, struct rt_bytes path) {
+static void ledger_root_record(struct meta_copy *copy, struct rt_bytes path) {
     const size_t sizes[] = {strlen("/00/0000/L0000"), strlen("/000/0000/0000/0000/L0000")};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]) && sizes[i] <= path.size; i++) {
         struct rt_bytes root = RT_BYTES(path.data, path.size - sizes[i]);
@@ -197,7 +197,7 @@ rt_err meta_copy_add(struct meta_copy *copy, struct rt_bytes path, const struct 
     if (meta_store_find_now(copy->store, path)) return RT_ECORRUPT;
     if (path.size > 1 && !children_count(copy, path, 1)) return RT_ECORRUPT;
     meta_copy_put(copy, path, node);
-    ledger_root_note(copy, path);
+    ledger_root_record(copy, path);
     return RT_OK;
 }
 

@@ -27,7 +27,7 @@ static const struct meta_znode *node_below(struct ledger_root *root, const char 
     return meta_store_find_now(root->copy->store, path_below(root, rest));
 }
 
-static bool ledger_note(struct meta_scan *scan, struct rt_bytes path) {
+static bool ledger_id_record(struct meta_scan *scan, struct rt_bytes path) {
     struct ledger_root *root = rt_container_of(scan, struct ledger_root, scan);
     int64_t ledger;
     if (!proto_ledger_path_parse(rt_bytes_skip(path, strlen(root->path)), &ledger)) return true;
@@ -35,7 +35,7 @@ static bool ledger_note(struct meta_scan *scan, struct rt_bytes path) {
     return false;
 }
 
-static bool high_bits_note(struct meta_scan *scan, struct rt_bytes path) {
+static bool high_bits_record(struct meta_scan *scan, struct rt_bytes path) {
     struct ledger_root *root = rt_container_of(scan, struct ledger_root, scan);
     const char *name = rt_arena_text(&root->copy->arena, proto_zk_path_name(path));
     char *end;
@@ -54,11 +54,11 @@ static rt_err last_find(struct ledger_root *root, const char *prefix, const char
 
 static rt_err root_read(struct ledger_root *root) {
     rt_err err = meta_store_view_now(root->copy->store, &root->view);
-    if (!err) err = last_find(root, "/", "/999/9999/9999/9999/L9999", ledger_note);
+    if (!err) err = last_find(root, "/", "/999/9999/9999/9999/L9999", ledger_id_record);
     root->has_long_form = root->highest >= 0;
-    if (!err) err = last_find(root, "/", "/99/9999/L9999", ledger_note);
+    if (!err) err = last_find(root, "/", "/99/9999/L9999", ledger_id_record);
     if (!err)
-        err = last_find(root, "/idgen-long/HOB-", "/idgen-long/HOB-9999999999", high_bits_note);
+        err = last_find(root, "/idgen-long/HOB-", "/idgen-long/HOB-9999999999", high_bits_record);
     return err;
 }
 

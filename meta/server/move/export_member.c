@@ -58,8 +58,8 @@ struct reading {
 
 // Ignores a log that does not contain the snapshot's position, as a crash during the snapshot's
 // installation leaves it. The server drops such a log, too.
-static rt_err entries_survey(struct meta_log_replay *replay, const struct raft_entry *entries,
-                             size_t count, struct rt_why *why) {
+static rt_err entries_inspect(struct meta_log_replay *replay, const struct raft_entry *entries,
+                              size_t count, struct rt_why *why) {
     struct export_member *member = rt_container_of(replay, struct reading, replay)->member;
     for (size_t i = 0; i < count; i++) {
         const struct raft_entry *entry = &entries[i];
@@ -74,7 +74,7 @@ static rt_err entries_survey(struct meta_log_replay *replay, const struct raft_e
 }
 
 rt_err export_member_open_now(struct export_member *member, struct rt_why *why) {
-    struct reading reading = {.replay = {entries_survey}, .member = member};
+    struct reading reading = {.replay = {entries_inspect}, .member = member};
     struct meta_log_found log = {0};
     bool found = false;
     rt_err err =

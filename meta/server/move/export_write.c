@@ -29,7 +29,7 @@ struct writing {
     struct meta_export_result *result;
 };
 
-static rt_err piece_write(struct writing *writing, bool syncs) {
+static rt_err buffer_write(struct writing *writing, bool syncs) {
     for (size_t i = 0; i < writing->file_count; i++) {
         struct rt_file *file = writing->files[i];
         rt_err err = rt_file_write_now(file, writing->offset, rt_buf_bytes(&writing->piece));
@@ -47,7 +47,7 @@ static rt_err piece_write(struct writing *writing, bool syncs) {
 static rt_err item_write(struct writing *writing, const struct proto_zk_item *item) {
     bool is_last = item->kind == PROTO_ZK_ITEM_END;
     proto_zk_snapshot_encode(&writing->snapshot, item, &writing->piece);
-    return is_last || writing->piece.size >= PIECE_SIZE ? piece_write(writing, is_last) : RT_OK;
+    return is_last || writing->piece.size >= PIECE_SIZE ? buffer_write(writing, is_last) : RT_OK;
 }
 
 static rt_err sessions_write(struct writing *writing) {

@@ -22,8 +22,8 @@ struct choice {
     struct rt_why damage;  // of the last server that was set aside
 };
 
-static void set_aside(struct choice *choice, struct candidate *candidate,
-                      const struct rt_why *why) {
+static void candidate_exclude(struct choice *choice, struct candidate *candidate,
+                              const struct rt_why *why) {
     candidate->is_usable = false;
     choice->damage = *why;
     if (choice->count > 1)
@@ -46,7 +46,7 @@ static rt_err candidate_read(struct choice *choice, size_t at, struct rt_why *wh
                          dirs->log_dir);
     if (!err) err = meta_zk_end_find_now(files, &candidate->end, why);
     candidate->is_usable = !err;
-    if (err == RT_ECORRUPT) set_aside(choice, candidate, why);
+    if (err == RT_ECORRUPT) candidate_exclude(choice, candidate, why);
     if (err) return err == RT_ECORRUPT ? RT_OK : err;
     meta_mark_end_print(dirs, &candidate->end, &import->ends);
     rt_log_info("import", "found a server from=%s id=%" PRIu64 " epoch=%" PRIu32 " zxid=0x%" PRIx64,
@@ -144,7 +144,7 @@ static rt_err copy_complete(struct choice *choice, struct candidate **chosen, st
     while ((*chosen = most_advanced(choice)) != NULL) {
         rt_err err = meta_copy_catch_up_now(copy, &(*chosen)->files, true, why);
         if (err != RT_ECORRUPT) return err;
-        set_aside(choice, *chosen, why);
+        candidate_exclude(choice, *chosen, why);
     }
     *why = choice->damage;
     return RT_ECORRUPT;

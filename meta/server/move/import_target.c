@@ -110,8 +110,8 @@ static uint64_t cluster_of(const struct meta_store_totals *totals,
 }
 
 // The checkpoint shares the files of the store by hard links.
-static rt_err snapshot_make(struct meta_import *import, struct meta_manifest *manifest,
-                            struct rt_why *why) {
+static rt_err snapshot_create(struct meta_import *import, struct meta_manifest *manifest,
+                              struct rt_why *why) {
     struct rt_machine *machine = import->machine;
     struct rt_kv *kv = meta_store_kv(import->copy.store);
     char name[META_SNAPSHOT_NAME_SIZE];
@@ -165,7 +165,7 @@ rt_err import_target_write_now(struct meta_import *import, const struct raft_con
     struct meta_manifest manifest = {.cluster = identity.cluster,
                                      .at = {totals.applied.index, totals.applied.term},
                                      .config = *config};
-    rt_err err = snapshot_make(import, &manifest, why);
+    rt_err err = snapshot_create(import, &manifest, why);
     meta_manifest_fini(&manifest);
     meta_copy_close_now(&import->copy);
     if (!err) err = import_target_check_now(import, why);

@@ -37,7 +37,7 @@ static void queue_extend(struct queue *queue, size_t size) {
 
 // The functions below return RT_EAGAIN at the end of the file.
 
-static rt_err piece_read(struct reading *reading, struct queue *queue) {
+static rt_err file_block_read(struct reading *reading, struct queue *queue) {
     size_t size = 0;
     uint8_t *memory = queue_reserve(queue, PIECE_SIZE);
     rt_err err = rt_file_read_now(reading->file, reading->offset, memory, PIECE_SIZE, &size);
@@ -47,7 +47,7 @@ static rt_err piece_read(struct reading *reading, struct queue *queue) {
     return size ? RT_OK : RT_EAGAIN;
 }
 
-static rt_err gzip_expand(struct reading *reading) {
+static rt_err gzip_decompress(struct reading *reading) {
     struct queue *plain = &reading->plain;
     queue_reserve(plain, PIECE_SIZE);
     rt_err err =
@@ -56,7 +56,7 @@ static rt_err gzip_expand(struct reading *reading) {
     return err;
 }
 
-static rt_err snappy_expand(struct reading *reading) {
+static rt_err snappy_decompress(struct reading *reading) {
     struct rt_bytes block;
     size_t size;
     rt_err err = proto_zk_snappy_block_decode(&reading->packed.unused, &block, &size);
@@ -68,7 +68,7 @@ static rt_err snappy_expand(struct reading *reading) {
 
 static rt_err snappy_header_read(struct reading *reading) {
     struct queue *packed = &reading->packed;
-    rt_err err = piece_read(reading, packed);
+    rt_err err = file_block_read(reading, packed);
     if (err) return err;
     if (!proto_zk_snappy_header_is_valid(packed->unused)) return RT_ECORRUPT;
     packed->unused = rt_bytes_skip(packed->unused, PROTO_ZK_SNAPPY_HEADER_SIZE);
@@ -76,11 +76,11 @@ static rt_err snappy_header_read(struct reading *reading) {
 }
 
 static rt_err plain_fill(struct reading *reading) {
-    if (!reading->gunzip && !reading->is_snappy) return piece_read(reading, &reading->plain);
+    if (!reading->gunzip && !reading->is_snappy) return file_block_read(reading, &reading->plain);
     while (true) {
-        rt_err err = reading->gunzip ? gzip_expand(reading) : snappy_expand(reading);
+        rt_err err = reading->gunzip ? gzip_decompress(reading) : snappy_decompress(reading);
         if (err != RT_EAGAIN) return err;
-        err = piece_read(reading, &reading->packed);
+        err = file_block_read(reading, &reading->packed);
         if (err) return err;
     }
 }

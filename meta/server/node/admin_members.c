@@ -20,7 +20,7 @@ struct asked {
     struct rt_http_request *http;
 };
 
-static void answered(struct meta_member_request *request) {
+static void on_member_reply(struct meta_member_request *request) {
     static const int statuses[] = {
         [META_MEMBER_DONE] = 200, [META_MEMBER_WORKING] = 202, [META_MEMBER_REFUSED] = 409};
     static const char *const names[] = {[META_MEMBER_DONE] = "done",
@@ -38,12 +38,12 @@ static void answered(struct meta_member_request *request) {
     rt_free(asked);
 }
 
-static void ask(struct rt_http_request *http, const struct meta_member_change *goal) {
+static void change_submit(struct rt_http_request *http, const struct meta_member_change *goal) {
     struct meta_node *node = rt_container_of(rt_http_owner(http), struct meta_node, admin_owner);
     struct asked *asked = RT_NEW(struct asked);
     asked->http = http;
     asked->request.goal = *goal;
-    asked->request.done = answered;
+    asked->request.done = on_member_reply;
     meta_replica_member_request(node->replica, &asked->request);
 }
 
@@ -52,7 +52,7 @@ static bool is_allowed(struct rt_http_request *http) {
     return meta_admin_allows(node, http, META_ADMIN_MEMBERS);
 }
 
-static bool id_take(struct rt_http_request *http, uint64_t *id) {
+static bool id_parse(struct rt_http_request *http, uint64_t *id) {
     const char *text = rt_http_param(http, "id");
     char *end;
     *id = strtoull(text, &end, 10);
@@ -65,14 +65,14 @@ void meta_admin_member_put(struct rt_http_request *http) {
     struct meta_member_change goal = {.kind = META_MEMBER_ADD};
     const char *address = rt_http_query(http, "address");
     struct rt_why why = {{0}};
-    if (!is_allowed(http) || !id_take(http, &goal.id)) return;
+    if (!is_allowed(http) || !id_parse(http, &goal.id)) return;
     if (meta_server_address(address ? address : "", goal.address, &why))
         rt_http_reply_reason(http, 400, why.text);
     else
-        ask(http, &goal);
+        change_submit(http, &goal);
 }
 
 void meta_admin_member_delete(struct rt_http_request *http) {
     struct meta_member_change goal = {.kind = META_MEMBER_REMOVE};
-    if (is_allowed(http) && id_take(http, &goal.id)) ask(http, &goal);
+    if (is_allowed(http) && id_parse(http, &goal.id)) change_submit(http, &goal);
 }

@@ -162,7 +162,7 @@ static void tick(struct rt_timer *timer) {
     struct meta_metrics *metrics = rt_container_of(timer, struct meta_metrics, timer);
     stats_take(metrics);
     if (metrics->scarcity)
-        rt_scarcity_follow(metrics->scarcity, rt_loop_machine(metrics->loop)->metrics,
+        rt_scarcity_update(metrics->scarcity, rt_loop_machine(metrics->loop)->metrics,
                            rt_loop_now(metrics->loop));
     rt_timer_at_tick(timer, EVERY_MS * RT_NS_PER_MS);
 }

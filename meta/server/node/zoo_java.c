@@ -33,7 +33,7 @@ static const char *variable_print(struct rt_arena *arena, const char *key, size_
 }
 
 // Appends the properties of a variable to the list, if it is given. Returns their number.
-static size_t properties_take(const char *flags, const char **list, struct rt_arena *arena) {
+static size_t properties_collect(const char *flags, const char **list, struct rt_arena *arena) {
     size_t count = 0;
     while (*flags) {
         flags += strspn(flags, " \t\n");
@@ -48,13 +48,14 @@ static size_t properties_take(const char *flags, const char **list, struct rt_ar
     return count;
 }
 
-static size_t all_take(const char *const *environment, const char **list, struct rt_arena *arena) {
+static size_t variables_collect(const char *const *environment, const char **list,
+                                struct rt_arena *arena) {
     size_t count = 0;
     for (size_t i = 0; environment[i]; i++) {
         for (size_t v = 0; v < sizeof(variables) / sizeof(variables[0]); v++) {
             if (!starts_with(environment[i], variables[v])) continue;
             const char *flags = environment[i] + strlen(variables[v]);
-            count += properties_take(flags, list ? list + count : NULL, arena);
+            count += properties_collect(flags, list ? list + count : NULL, arena);
         }
     }
     return count;
@@ -62,11 +63,11 @@ static size_t all_take(const char *const *environment, const char **list, struct
 
 // Puts properties first, so that Geminga's own variables override them.
 const char *const *meta_zoo_environment(const char *const *environment, struct rt_arena *arena) {
-    size_t size = 0, count = environment ? all_take(environment, NULL, arena) : 0;
+    size_t size = 0, count = environment ? variables_collect(environment, NULL, arena) : 0;
     if (count == 0) return environment;
     while (environment[size]) size++;
     const char **list = rt_arena_zero(arena, count + size + 1, sizeof(list[0]));
-    all_take(environment, list, arena);
+    variables_collect(environment, list, arena);
     memcpy(list + count, environment, size * sizeof(list[0]));
     return list;
 }

@@ -49,7 +49,7 @@ static struct own_digest tree_digest(struct meta_store *store) {
     return (struct own_digest){totals.applied.index, totals.digest};
 }
 
-void replica_digests_note(struct meta_replica *replica) {
+void replica_digests_record(struct meta_replica *replica) {
     if (raft_config(replica->raft)->count == 1) return;
     struct own_digest own = tree_digest(replica->store);
     replica->digests->own[own.index % REMEMBERED] = own;
@@ -100,7 +100,7 @@ bool replica_digests_differ(const struct meta_replica *replica) {
 }
 
 // Returns false if the majority has another tree.
-static bool compare(struct meta_replica *replica, struct peer_digest *peer) {
+static bool peer_compare(struct meta_replica *replica, struct peer_digest *peer) {
     const struct meta_peer_digest told = peer->told;
     const struct own_digest *own = &replica->digests->own[told.index % REMEMBERED];
     if (!told.index || own->index != told.index) return true;
@@ -130,9 +130,9 @@ static void digest_send(struct meta_replica *replica) {
 bool replica_digests_tick(struct meta_replica *replica) {
     struct replica_digests *digests = replica->digests;
     uint64_t now = rt_loop_now(replica->loop);
-    replica_digests_note(replica);  // after the start or a snapshot, no entry has been applied
+    replica_digests_record(replica);  // after the start or a snapshot, no entry has been applied
     for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        if (!compare(replica, &digests->peers[i])) return false;
+        if (!peer_compare(replica, &digests->peers[i])) return false;
     }
     if (now < digests->send_ns) return true;
     digests->send_ns = now + SEND_MS * RT_NS_PER_MS;

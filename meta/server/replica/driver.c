@@ -110,7 +110,7 @@ static rt_err entry_apply(struct meta_replica *replica, const struct raft_entry 
     replica_upkeep_outcome(replica, &outcome);
     replica->options.events->applied(replica->options.events, &outcome);
     replica_outcome_seen(replica, &outcome);
-    replica_digests_note(replica);  // reads the store, so the outcome must have been used
+    replica_digests_record(replica);  // reads the store, so the outcome must have been used
     bool large = meta_store_dirty_bytes(replica->store) > DIRTY_BYTES_MAX;
     return large ? meta_store_flush_now(replica->store) : RT_OK;
 }

@@ -30,8 +30,8 @@ static void log_step(const struct meta_member_step *step, rt_err err) {
         rt_log_info("meta", "changing the members step=\"%s\"", step->text);
 }
 
-static void step_take(struct meta_replica *replica, const struct meta_member_change *goal,
-                      struct meta_member_answer *answer) {
+static void next_step_execute(struct meta_replica *replica, const struct meta_member_change *goal,
+                              struct meta_member_answer *answer) {
     struct meta_member_view view;
     struct meta_member_step step;
     struct rt_why why = {{0}};
@@ -50,7 +50,7 @@ static void step_take(struct meta_replica *replica, const struct meta_member_cha
              why.text[0] ? why.text : rt_err_text(err));
 }
 
-static bool leads(const struct meta_replica *replica) {
+static bool is_leading(const struct meta_replica *replica) {
     return replica->raft && replica->status.role == RAFT_LEADER && !replica->closing &&
            !replica->failing;
 }
@@ -62,7 +62,7 @@ rt_err replica_receive_member_request(struct meta_replica *replica, uint64_t fro
                                         .text = "the leader has changed"};
     uint64_t ticket;
     if (meta_peer_member_request_decode(frame, &ticket, &goal)) return RT_EPROTO;
-    if (leads(replica)) step_take(replica, &goal, &answer);
+    if (is_leading(replica)) next_step_execute(replica, &goal, &answer);
     rt_buf_clear(&replica->frame);
     struct rt_writer w = rt_writer_into(&replica->frame);
     meta_peer_step_encode(ticket, &answer, &w);
@@ -82,7 +82,7 @@ static void end_later(struct meta_replica *replica, struct meta_member_request *
     rt_defer(replica->loop, &request->task);
 }
 
-static bool forward(struct meta_replica *replica, struct meta_member_request *request) {
+static bool request_forward(struct meta_replica *replica, struct meta_member_request *request) {
     uint64_t leader = replica->raft ? replica->status.leader : 0;
     if (!leader || replica->closing || replica->failing) return false;
     request->answer.leader = leader;
@@ -100,16 +100,16 @@ void meta_replica_member_request(struct meta_replica *replica,
     request->answer =
         (struct meta_member_answer){.state = META_MEMBER_WORKING, .text = "there is no leader now"};
     rt_list_init(&request->link);
-    if (leads(replica)) {
-        step_take(replica, &request->goal, &request->answer);
-    } else if (forward(replica, request)) {
+    if (is_leading(replica)) {
+        next_step_execute(replica, &request->goal, &request->answer);
+    } else if (request_forward(replica, request)) {
         rt_list_push_back(&replica->member_requests, &request->link);
         return;
     }
     end_later(replica, request);
 }
 
-static void give_up(struct meta_replica *replica, struct meta_member_request *request) {
+static void request_abandon(struct meta_replica *replica, struct meta_member_request *request) {
     snprintf(request->answer.text, sizeof(request->answer.text), "the leader did not answer");
     rt_list_remove(&request->link);
     end_later(replica, request);
@@ -120,13 +120,13 @@ void replica_member_requests_tick(struct meta_replica *replica) {
     rt_list_each_safe (node, &replica->member_requests) {
         struct meta_member_request *request =
             rt_container_of(node, struct meta_member_request, link);
-        if (request->due_ns <= now) give_up(replica, request);
+        if (request->due_ns <= now) request_abandon(replica, request);
     }
 }
 
 void replica_member_requests_end(struct meta_replica *replica) {
     rt_list_each_safe (node, &replica->member_requests)
-        give_up(replica, rt_container_of(node, struct meta_member_request, link));
+        request_abandon(replica, rt_container_of(node, struct meta_member_request, link));
 }
 
 rt_err replica_receive_step(struct meta_replica *replica, struct rt_bytes frame) {

@@ -82,7 +82,7 @@ static struct count voters_count(const struct meta_member_view *view,
 
 // A change to members of which no majority runs could never be committed, and would stop the
 // cluster.
-static void change(const struct meta_member_view *view, struct meta_member_step *step) {
+static void change_propose(const struct meta_member_view *view, struct meta_member_step *step) {
     struct count count = voters_count(view, &step->to);
     if (count.running > count.voters / 2)
         step->changes = true;
@@ -98,8 +98,8 @@ static void change(const struct meta_member_view *view, struct meta_member_step 
 
 // ADDING
 
-static void put(const struct meta_member_view *view, const struct meta_member_change *goal,
-                bool is_observer, struct meta_member_step *step) {
+static void member_put(const struct meta_member_view *view, const struct meta_member_change *goal,
+                       bool is_observer, struct meta_member_step *step) {
     char address[RAFT_ADDRESS_SIZE];
     if (is_observer)
         address_as_observer(goal->address, address);
@@ -109,11 +109,12 @@ static void put(const struct meta_member_view *view, const struct meta_member_ch
     if (raft_config_put(&step->to, goal->id, is_observer ? RAFT_LEARNER : RAFT_VOTER, address))
         say(step, META_MEMBER_REFUSED, "the id or the address is not valid, or there are too many");
     else
-        change(view, step);
+        change_propose(view, step);
 }
 
-static void promote(const struct meta_member_view *view, const struct meta_member_change *goal,
-                    const struct raft_member *member, struct meta_member_step *step) {
+static void member_promote(const struct meta_member_view *view,
+                           const struct meta_member_change *goal, const struct raft_member *member,
+                           struct meta_member_step *step) {
     const struct raft_peer_status *peer = &view->peers[member - view->config->members];
     uint64_t last = view->status->last, behind = last > peer->match ? last - peer->match : 0;
     if (!peer->acked_round || peer->silent_ticks > SILENT_TICKS_MAX) {
@@ -125,7 +126,7 @@ static void promote(const struct meta_member_view *view, const struct meta_membe
     } else {
         say(step, META_MEMBER_WORKING, "server %" PRIu64 " has caught up and becomes a participant",
             goal->id);
-        put(view, goal, false, step);
+        member_put(view, goal, false, step);
     }
 }
 
@@ -138,8 +139,8 @@ static const struct raft_member *member_at(const struct raft_config *config,
     return NULL;
 }
 
-static void add(const struct meta_member_view *view, const struct meta_member_change *goal,
-                struct meta_member_step *step) {
+static void member_add(const struct meta_member_view *view, const struct meta_member_change *goal,
+                       struct meta_member_step *step) {
     const struct raft_member *member = raft_config_find(view->config, goal->id);
     const struct raft_member *other = member_at(view->config, goal);
     bool is_observer = has_role_observer(goal->address);
@@ -154,20 +155,20 @@ static void add(const struct meta_member_view *view, const struct meta_member_ch
             is_observer ? "an observer" : "a participant");
     } else if (member && member->roles == RAFT_LEARNER && !is_observer &&
                is_same_place(member->address, goal->address)) {
-        promote(view, goal, member, step);
+        member_promote(view, goal, member, step);
     } else if (member && member->id == view->status->id && is_observer) {
         step->transfers = true;
         say(step, META_MEMBER_WORKING, "server %" PRIu64 " hands leadership over", goal->id);
     } else {
         say(step, META_MEMBER_WORKING, "server %" PRIu64 " is being added", goal->id);
-        put(view, goal, is_observer || !member || member->roles == RAFT_LEARNER, step);
+        member_put(view, goal, is_observer || !member || member->roles == RAFT_LEARNER, step);
     }
 }
 
 // REMOVING
 
-static void take_out(const struct meta_member_view *view, const struct meta_member_change *goal,
-                     struct meta_member_step *step) {
+static void member_remove(const struct meta_member_view *view,
+                          const struct meta_member_change *goal, struct meta_member_step *step) {
     if (!raft_config_find(view->config, goal->id)) {
         say(step, META_MEMBER_DONE, "server %" PRIu64 " is no member", goal->id);
         return;
@@ -177,7 +178,7 @@ static void take_out(const struct meta_member_view *view, const struct meta_memb
         const struct raft_member *member = &view->config->members[i];
         if (member->id != goal->id) step->to.members[step->to.count++] = *member;
     }
-    change(view, step);
+    change_propose(view, step);
     if (!step->changes || goal->id != view->status->id) return;
     step->changes = false;
     step->transfers = true;
@@ -196,7 +197,7 @@ void meta_member_step(const struct meta_member_change *goal, const struct meta_m
     else if (status->transfer_to)
         say(step, META_MEMBER_WORKING, "leadership passes to server %" PRIu64, status->transfer_to);
     else if (goal->kind == META_MEMBER_ADD)
-        add(view, goal, step);
+        member_add(view, goal, step);
     else
-        take_out(view, goal, step);
+        member_remove(view, goal, step);
 }

@@ -104,7 +104,7 @@ static bool adopt_cluster(struct meta_replica *replica, const struct meta_peer_h
     return meta_peers_update(replica->peers, hello->from, hello->address);  // to answer the hello
 }
 
-static bool greeted(struct meta_peers_events *events, const struct meta_peer_hello *hello) {
+static bool on_hello(struct meta_peers_events *events, const struct meta_peer_hello *hello) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     if (replica->closing || replica->failing) return false;
     if (!replica->identity.cluster && replica->is_joining) return adopt_cluster(replica, hello);
@@ -139,7 +139,7 @@ void replica_hello_repeat(struct meta_replica *replica) {
 static rt_err receive_hello(struct meta_replica *replica, uint64_t from, struct rt_bytes frame) {
     struct meta_peer_hello hello;
     if (meta_peer_hello_decode(frame, &hello) || hello.from != from) return RT_EPROTO;
-    return greeted(&replica->peer_events, &hello) ? RT_OK : RT_EPROTO;
+    return on_hello(&replica->peer_events, &hello) ? RT_OK : RT_EPROTO;
 }
 
 // FRAMES
@@ -160,7 +160,7 @@ static rt_err receive_progress(struct meta_replica *replica, uint64_t from, stru
     if (meta_peer_progress_decode(frame, &told)) return RT_EPROTO;
     if (!replica->log) return RT_OK;
     replica_doubt_hear_last(replica, from, told.last);
-    replica_progress_note(replica, from, told.applied);
+    replica_progress_record(replica, from, told.applied);
     if (!raft_position_covers(replica_last_stored(replica), told.seen))
         replica_doubt_outdated(replica, from, told.seen);
     return RT_OK;
@@ -238,7 +238,7 @@ static rt_err receive_touched_sessions(struct meta_replica *replica, struct rt_b
     return err;
 }
 
-static rt_err received(struct meta_peers_events *events, uint64_t from, struct rt_bytes frame) {
+static rt_err on_received(struct meta_peers_events *events, uint64_t from, struct rt_bytes frame) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     struct rt_bytes body = rt_bytes_skip(frame, 1);
     rt_err err = RT_OK;
@@ -267,7 +267,7 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
     return err;
 }
 
-static void connected(struct meta_peers_events *events, uint64_t peer) {
+static void on_connected(struct meta_peers_events *events, uint64_t peer) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     replica_progress_greet(replica, peer);
 }
@@ -276,7 +276,7 @@ static bool is_member(struct meta_peers_events *events, uint64_t peer) {
     return has_member(rt_container_of(events, struct meta_replica, peer_events), peer);
 }
 
-static void lost(struct meta_peers_events *events, uint64_t peer) {
+static void on_peer_lost(struct meta_peers_events *events, uint64_t peer) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     struct raft_event event = {.kind = RAFT_PEER_LOST, .peer = peer};
     if (replica->closing || !replica->raft) return;
@@ -286,11 +286,11 @@ static void lost(struct meta_peers_events *events, uint64_t peer) {
 }
 
 void replica_peer_events_init(struct meta_replica *replica) {
-    replica->peer_events = (struct meta_peers_events){.received = received,
-                                                      .greeted = greeted,
+    replica->peer_events = (struct meta_peers_events){.received = on_received,
+                                                      .greeted = on_hello,
                                                       .is_certified = is_certified,
                                                       .hello = hello_fill,
-                                                      .connected = connected,
-                                                      .lost = lost,
+                                                      .connected = on_connected,
+                                                      .lost = on_peer_lost,
                                                       .is_member = is_member};
 }

@@ -103,7 +103,7 @@ static bool file_open_now(struct meta_replica *replica) {
     return true;
 }
 
-static void written(struct rt_file_op *op, rt_err err) {
+static void on_written(struct rt_file_op *op, rt_err err) {
     struct replica_progress *progress = rt_container_of(op, struct replica_progress, op);
     progress->is_writing = false;
     if (err) {  // written again with the next sync, by a handle that has not failed
@@ -123,7 +123,7 @@ static void file_write(struct replica_progress *progress, uint64_t now) {
     progress->is_unsynced = !syncs;
     progress->is_writing = true;
     file_encode(progress);
-    rt_file_write(&progress->op, progress->file, 0, &progress->part, 1, syncs, written);
+    rt_file_write(&progress->op, progress->file, 0, &progress->part, 1, syncs, on_written);
 }
 
 // WHAT THIS MEMBER REMEMBERS
@@ -135,8 +135,8 @@ static struct peer_progress *peer_find(struct replica_progress *progress, uint64
     return NULL;
 }
 
-void replica_progress_note(struct meta_replica *replica, uint64_t id,
-                           struct raft_position applied) {
+void replica_progress_record(struct meta_replica *replica, uint64_t id,
+                             struct raft_position applied) {
     struct replica_progress *progress = replica->progress;
     if (!replica->raft || !raft_config_is_member(raft_config(replica->raft), id)) return;
     struct peer_progress *peer = peer_find(progress, id);

@@ -234,7 +234,8 @@ struct replica_progress *replica_progress_new(struct meta_replica *replica);
 void replica_progress_close(struct replica_progress *progress, struct rt_task *closed);
 void replica_progress_read_now(struct meta_replica *replica);
 void replica_progress_greet(struct meta_replica *replica, uint64_t id);  // on a new connection
-void replica_progress_note(struct meta_replica *replica, uint64_t id, struct raft_position applied);
+void replica_progress_record(struct meta_replica *replica, uint64_t id,
+                             struct raft_position applied);
 // Whether the message would help to elect a log that lacks an entry which a peer has applied.
 bool replica_progress_vetoes(const struct meta_replica *replica,
                              const struct raft_message *message);
@@ -252,7 +253,7 @@ rt_err replica_put_aside_now(struct meta_replica *replica, const char *path, str
 
 // digests.c
 struct replica_digests *replica_digests_new(void);        // freed by rt_free()
-void replica_digests_note(struct meta_replica *replica);  // after each applied entry
+void replica_digests_record(struct meta_replica *replica);  // after each applied entry
 bool replica_digests_tick(struct meta_replica *replica);  // false: this tree is wrong
 void replica_digests_forget(struct meta_replica *replica, uint64_t id);
 bool replica_digests_differ(const struct meta_replica *replica);

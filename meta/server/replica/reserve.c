@@ -15,7 +15,7 @@ enum {
     PLENTY_BYTES = 96 << 20  // from which on all is as usual again
 };
 
-static rt_err reserve_make_now(struct meta_replica *replica, const char *path) {
+static rt_err reserve_create_now(struct meta_replica *replica, const char *path) {
     unsigned flags = RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING | RT_FILE_UNWRITTEN;
     struct rt_file *file;
     rt_err err = rt_file_open_now(replica->machine, path, flags, &file, NULL);
@@ -40,7 +40,7 @@ void replica_reserve_review_now(struct meta_replica *replica) {
         rt_log_warn("meta", "the disk is full, using the reserve path=%s", path);
         replica->has_reserve = false;
     } else if (!replica->is_short_of_space && !replica->has_reserve && replica->log) {
-        replica->has_reserve = !reserve_make_now(replica, path);
+        replica->has_reserve = !reserve_create_now(replica, path);
     }
     rt_free(path);
     if (replica->log) meta_log_save_space(replica->log, replica->is_short_of_space);

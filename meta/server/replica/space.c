@@ -77,7 +77,7 @@ void replica_space_free(struct meta_replica *replica) {
 
 // LITTLE LOAD
 
-static bool is_worth_it(const struct meta_replica *replica, uint64_t applied) {
+static bool is_worth_a_snapshot(const struct meta_replica *replica, uint64_t applied) {
     struct meta_log_stats log = meta_log_stats(replica->log);
     uint64_t snapshot = meta_snapshots_stats(replica->snapshots).last_bytes;
     return applied - replica->snapshot_at >= WORTH_ENTRIES && log.segments > 1 &&
@@ -94,7 +94,8 @@ static void space_tick(struct rt_timer *timer) {
     bool is_due = ++replica->checks_since_snapshot >= VERIFY_CHECKS && !replica->is_short_of_space;
     if (is_due) meta_replica_snapshot(replica);
     if (!is_quiet) return;
-    if (!replica->snapshotting && is_worth_it(replica, applied)) meta_replica_snapshot(replica);
+    if (!replica->snapshotting && is_worth_a_snapshot(replica, applied))
+        meta_replica_snapshot(replica);
     meta_log_shrink(replica->log);
 }
 

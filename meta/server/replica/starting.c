@@ -44,8 +44,8 @@ static rt_err log_open(struct meta_replica *replica, bool refuses_damage,
     return err ? rt_why_prefix(why, err, "log") : RT_OK;
 }
 
-static rt_err log_found(struct meta_replica *replica, struct meta_log_found *found,
-                        struct rt_why *why) {
+static rt_err log_initialize(struct meta_replica *replica, struct meta_log_found *found,
+                             struct rt_why *why) {
     struct raft_config config;
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
@@ -77,7 +77,7 @@ static rt_err snapshots_open(struct meta_replica *replica, struct meta_snapshots
 
 // THE STORE
 
-static rt_err store_try(struct meta_replica *replica, struct rt_why *why) {
+static rt_err store_try_open(struct meta_replica *replica, struct rt_why *why) {
     const struct meta_store_options options = {.path = replica->store_dir,
                                                .cache_bytes = replica->options.cache_bytes,
                                                .node_bytes = replica->options.node_bytes};
@@ -95,15 +95,15 @@ static rt_err store_replace(struct meta_replica *replica, const struct opened *o
     rt_err err = opened->snapshot.at.index
                      ? meta_snapshots_restore_now(replica->snapshots, why)
                      : replica_put_aside_now(replica, replica->store_dir, why);
-    return err ? err : store_try(replica, why);
+    return err ? err : store_try_open(replica, why);
 }
 
 // A store that fails to be read twice counts as damaged. A damaged list of its files gives
 // RT_EINVAL.
 static rt_err store_open(struct meta_replica *replica, const struct opened *opened,
                          struct rt_why *why) {
-    rt_err err = store_try(replica, why);
-    if (err == RT_EIO) err = store_try(replica, why);
+    rt_err err = store_try_open(replica, why);
+    if (err == RT_EIO) err = store_try_open(replica, why);
     if (err != RT_ECORRUPT && err != RT_EINVAL && err != RT_EIO) return err;
     if (opened->log.base.index > opened->snapshot.at.index)
         return rt_why_set(why, err == RT_EIO ? err : RT_ECORRUPT,
@@ -133,8 +133,8 @@ static bool is_store_ahead(const struct meta_replica *replica, const struct open
 
 // Makes sure that the store is not older than the snapshot and not ahead of the log, and that the
 // log begins where the snapshot ends.
-static rt_err store_fit(struct meta_replica *replica, const struct opened *opened,
-                        struct rt_why *why) {
+static rt_err store_reconcile(struct meta_replica *replica, const struct opened *opened,
+                              struct rt_why *why) {
     if (opened->log.base.index > opened->snapshot.at.index)
         return rt_why_set(why, RT_ECORRUPT,
                           "the log begins behind entry %" PRIu64 ", and no snapshot reaches it",
@@ -179,8 +179,8 @@ struct rescuing {
 
 // In a cluster of one, each durable entry is committed. One that a salvage has overwritten has an
 // earlier term than its successor.
-static rt_err rescue_each(struct meta_log_replay *replay, const struct raft_entry *entry,
-                          size_t count, struct rt_why *why) {
+static rt_err rescued_entry_apply(struct meta_log_replay *replay, const struct raft_entry *entry,
+                                  size_t count, struct rt_why *why) {
     struct meta_replica *replica = rt_container_of(replay, struct rescuing, replay)->replica;
     struct raft_position at = store_position(replica);
     struct meta_outcome outcome;
@@ -199,7 +199,7 @@ static rt_err store_roll_forward(struct meta_replica *replica, const struct open
     const struct meta_log_options options = {.directory = replica->log_dir,
                                              .cluster = replica->identity.cluster,
                                              .node = replica->options.node_id};
-    struct rescuing rescuing = {{rescue_each}, replica};
+    struct rescuing rescuing = {{rescued_entry_apply}, replica};
     rt_err err = store_open(replica, opened, why);
     if (!err && store_position(replica).index < opened->snapshot.at.index)
         err = store_replace(replica, opened, why);
@@ -314,8 +314,8 @@ struct restoring {
     struct raft *raft;
 };
 
-static rt_err restore_each(struct meta_log_replay *replay, const struct raft_entry *entries,
-                           size_t count, struct rt_why *why) {
+static rt_err entries_restore(struct meta_log_replay *replay, const struct raft_entry *entries,
+                              size_t count, struct rt_why *why) {
     struct restoring *restoring = rt_container_of(replay, struct restoring, replay);
     return raft_restore(restoring->raft, entries, count, why);
 }
@@ -370,7 +370,7 @@ rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
     struct raft *raft;
     rt_err err = raft_new(&options, &found, &raft, why);
     if (err) return err;
-    struct restoring restoring = {.replay = {restore_each}, .raft = raft};
+    struct restoring restoring = {.replay = {entries_restore}, .raft = raft};
     err = meta_log_replay_now(replica->log, &restoring.replay, why);
     if (!err) err = raft_start(raft, why);
     replica->raft = raft;
@@ -409,8 +409,8 @@ static rt_err files_open(struct meta_replica *replica, struct opened *opened, st
     if (!err)
         err = replica->is_alone ? single_files_open(replica, opened, why)
                                 : member_files_open(replica, opened, why);
-    if (!err) err = store_fit(replica, opened, why);
-    if (!err && opened->log.is_new && founds) err = log_found(replica, &opened->log, why);
+    if (!err) err = store_reconcile(replica, opened, why);
+    if (!err && opened->log.is_new && founds) err = log_initialize(replica, &opened->log, why);
     return err;
 }
 

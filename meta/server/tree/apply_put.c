@@ -15,7 +15,7 @@ static bool is_path_copyable(struct rt_bytes path) {
            !rt_bytes_starts_with(path, RT_BYTES_LITERAL("/zookeeper/"));
 }
 
-static void put_note(struct apply *apply, int64_t zxid) {
+static void put_zxid_record(struct apply *apply, int64_t zxid) {
     if (zxid > apply->zxid) apply->zxid = zxid;
     meta_store_set_put(apply->store, apply->index, apply->zxid - (int64_t)apply->index);
 }
@@ -85,7 +85,7 @@ static int32_t node_put(struct apply *apply, const struct proto_zk_put *put) {
     if (zxid < 0 || put->stat.ephemeral_owner) return PROTO_ZK_ERR_BADARGUMENTS;
     if (!put->acl.count || meta_acl_import(&put->acl, apply->arena, &acl, NULL))
         return PROTO_ZK_ERR_INVALIDACL;
-    put_note(apply, zxid);
+    put_zxid_record(apply, zxid);
     struct meta_znode node = node_of(put, acl);
     const struct meta_znode *found = meta_store_find_now(apply->store, put->path);
     if (found) return node_replace(apply, put->path, found, &node);
@@ -98,7 +98,7 @@ static int32_t node_delete(struct apply *apply, const struct proto_zk_op *op) {
     if (path.size == 1) return PROTO_ZK_ERR_BADARGUMENTS;
     const struct meta_znode *found = meta_store_find_now(apply->store, path);
     if (!found) return PROTO_ZK_ERR_OK;
-    put_note(apply, 0);
+    put_zxid_record(apply, 0);
     if (found->kind == META_EPHEMERAL) return PROTO_ZK_ERR_NODEEXISTS;
     const struct rt_bytes parent_path = proto_zk_path_parent(path);
     found = meta_store_find_now(apply->store, parent_path);

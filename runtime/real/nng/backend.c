@@ -68,13 +68,13 @@ struct peer {
 
 static void socket_advance(struct real_nng *self);
 
-static void close_run(struct rt_work *work) {
+static void close_work(struct rt_work *work) {
     struct real_nng *self = rt_container_of(work, struct real_nng, work);
     real_nng_inbox_stop_blocking(&self->inbox);
     real_nng_library_close_blocking(&self->library);
 }
 
-static void close_done(struct rt_work *work) {
+static void on_close_done(struct rt_work *work) {
     struct real_nng *self = rt_container_of(work, struct real_nng, work);
     self->library_state = LIBRARY_CLOSED;
     socket_advance(self);
@@ -86,7 +86,7 @@ static void socket_advance(struct real_nng *self) {
     if (self->listener_count || self->live_count || self->library_state == LIBRARY_CLOSING) return;
     if (self->library_state == LIBRARY_OPEN) {
         self->library_state = LIBRARY_CLOSING;
-        return rt_work_submit(&self->work, socket->loop, close_run, close_done, "nng close");
+        return rt_work_submit(&self->work, socket->loop, close_work, on_close_done, "nng close");
     }
     if (!real_nng_inbox_is_done(&self->inbox)) return;
     real_nng_inbox_fini(&self->inbox);
@@ -116,20 +116,20 @@ static void peer_free_if_done(struct real_nng_inbox *inbox) {
     peer_free(peer);
 }
 
-static void leave_run(struct rt_work *work) {
+static void leave_work(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     if (nng_listener_id(peer->listener) > 0) nng_listener_close(peer->listener);
     real_nng_inbox_stop_blocking(&peer->inbox);
     real_nng_library_close_blocking(&peer->library);
 }
 
-static void leave_done(struct rt_work *work) {
+static void on_leave_done(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     peer->state = PEER_LEFT;
     peer_free_if_done(&peer->inbox);
 }
 
-static void newcomer_become(struct peer *peer, enum peer_state state) {
+static void newcomer_state_set(struct peer *peer, enum peer_state state) {
     rt_list_remove(&peer->link);
     peer->socket->newcomer_count--;
     peer->state = state;
@@ -138,13 +138,13 @@ static void newcomer_become(struct peer *peer, enum peer_state state) {
 
 static void on_ended(struct real_nng_relay *relay) {
     struct peer *peer = PEER_OF(relay, relay);
-    if (peer->state == PEER_NEW) newcomer_become(peer, PEER_REFUSED);
+    if (peer->state == PEER_NEW) newcomer_state_set(peer, PEER_REFUSED);
     if (peer->state == PEER_REFUSED) return peer_free(peer);
     rt_list_remove(&peer->link);
     if (peer->state == PEER_JOINING) return;
     HASH_DELETE(joined_hh, peer->socket->joined, peer);
     peer->state = PEER_LEAVING;
-    rt_work_submit(&peer->work, peer->socket->owner->loop, leave_run, leave_done, "nng leave");
+    rt_work_submit(&peer->work, peer->socket->owner->loop, leave_work, on_leave_done, "nng leave");
 }
 
 // MESSAGES
@@ -194,7 +194,7 @@ static void on_push(struct real_nng_inbox *inbox, uint32_t pipe, size_t size) {
 
 // NEW PEERS
 
-static void join_run(struct rt_work *work) {
+static void join_work(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     const struct rt_nng_options *options = &peer->socket->owner->options;
     bool is_pull = options->protocol == RT_NNG_PULL;
@@ -207,7 +207,7 @@ static void join_run(struct rt_work *work) {
     peer->code = code;
 }
 
-static void join_done(struct rt_work *work) {
+static void on_join_done(struct rt_work *work) {
     struct peer *peer = PEER_OF(work, work);
     struct real_nng *self = peer->socket;
     peer->state = PEER_JOINED;
@@ -226,16 +226,16 @@ static void on_greeting(struct real_nng_relay *relay) {
     struct real_nng *self = peer->socket;
     const struct rt_nng_options *options = &self->owner->options;
     if (HASH_COUNT(self->peers) >= options->peers_max) {
-        if (rt_list_is_empty(&self->anonymous)) return newcomer_become(peer, PEER_REFUSED);
+        if (rt_list_is_empty(&self->anonymous)) return newcomer_state_set(peer, PEER_REFUSED);
         real_nng_relay_abort(&PEER_OF(rt_list_pop_front(&self->anonymous), link)->relay);
     }
-    newcomer_become(peer, PEER_JOINING);
+    newcomer_state_set(peer, PEER_JOINING);
     if (options->needs_login)
         rt_list_push_back(&self->anonymous, &peer->link);
     else
         real_nng_relay_log_in(relay, options->account);
     HASH_ADD(hh, self->peers, id, sizeof(peer->id), peer);
-    rt_work_submit(&peer->work, self->owner->loop, join_run, join_done, "nng join");
+    rt_work_submit(&peer->work, self->owner->loop, join_work, on_join_done, "nng join");
 }
 
 static unsigned newcomers_max(const struct rt_nng_options *options) {
@@ -250,7 +250,7 @@ static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
     struct peer *peer = RT_NEW(struct peer);
     (void)loop;
     if (self->newcomer_count == newcomers_max(&self->owner->options))
-        newcomer_become(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
+        newcomer_state_set(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
     peer->socket = self;
     peer->id = ++self->last_id;
     self->live_count++;
@@ -319,7 +319,8 @@ static void socket_close(struct rt_nng_socket *socket) {
     struct real_nng *self = socket->state;
     for (unsigned i = 0; i < self->listener_count; i++)
         rt_listener_close(&self->listeners[i].listener);
-    while (self->newcomer_count) newcomer_become(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
+    while (self->newcomer_count)
+        newcomer_state_set(PEER_OF(self->newcomers.next, link), PEER_REFUSED);
     socket_pause_changed(socket);
     for (struct peer *peer = self->peers, *next = NULL; peer; peer = next) {
         next = peer->hh.next;
@@ -361,7 +362,7 @@ static rt_err socket_open(struct rt_nng_socket *socket, struct rt_why *why) {
     rt_err err = listeners_open(self, why);
     if (!err) err = library_open(self, why);
     if (!err) return RT_OK;
-    close_run(&self->work);
+    close_work(&self->work);
     self->library_state = LIBRARY_CLOSED;
     self->owner = NULL;
     socket_close(socket);

@@ -31,7 +31,7 @@ void real_nng_message_drop(struct real_nng_message *message) {
 
 // WAITING
 
-static struct real_nng_message *oldest_take(struct real_nng_outbox *outbox) {
+static struct real_nng_message *oldest_pop(struct real_nng_outbox *outbox) {
     struct place *place = rt_container_of(rt_list_pop_front(&outbox->waiting), struct place, link);
     struct real_nng_message *message = place->message;
     rt_free(place);
@@ -46,7 +46,7 @@ void real_nng_outbox_init(struct real_nng_outbox *outbox) {
 }
 
 void real_nng_outbox_clear(struct real_nng_outbox *outbox) {
-    while (outbox->count) real_nng_message_drop(oldest_take(outbox));
+    while (outbox->count) real_nng_message_drop(oldest_pop(outbox));
     if (outbox->current) real_nng_message_drop(outbox->current);
     outbox->current = NULL;
 }
@@ -61,7 +61,7 @@ void real_nng_outbox_add(struct real_nng_outbox *outbox, struct real_nng_message
     outbox->count++;
     outbox->bytes += message->size;
     while (outbox->count > 1 && (outbox->count > limits.messages || outbox->bytes > limits.bytes))
-        real_nng_message_drop(oldest_take(outbox));
+        real_nng_message_drop(oldest_pop(outbox));
 }
 
 size_t real_nng_outbox_own_bytes(const struct real_nng_outbox *outbox) {
@@ -74,7 +74,7 @@ static void header_write(struct real_nng_outbox *outbox, struct rt_conn *conn,
                          struct rt_bytes prefix) {
     size_t size = prefix.size + sizeof(uint64_t);
     struct rt_writer writer = rt_writer_over(rt_conn_reserve(conn, size), size);
-    outbox->current = oldest_take(outbox);
+    outbox->current = oldest_pop(outbox);
     outbox->written = 0;
     rt_write_bytes(&writer, prefix);
     rt_write_be64(&writer, outbox->current->size);

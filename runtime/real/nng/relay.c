@@ -87,7 +87,7 @@ static void on_reserved(struct rt_conn *conn) {
     if (relay->library.is_alive) header_pass(relay);
 }
 
-static void on_room(struct rt_account_wait *wait);
+static void on_memory(struct rt_account_wait *wait);
 
 // Small messages pass while memory is short, too, since acknowledgements are among them.
 static void header_offer(struct real_nng_relay *relay) {
@@ -105,12 +105,12 @@ static void header_offer(struct real_nng_relay *relay) {
         return rt_conn_close(&relay->peer.conn, RT_ETOOBIG);
     rt_conn_pause(&relay->peer.conn);
     if (relay->is_logged_in)
-        rt_account_await_memory(relay->account, relay->peer.conn.loop, &relay->room, on_room);
+        rt_account_await_memory(relay->account, relay->peer.conn.loop, &relay->room, on_memory);
     else if (!relay->undelivered_bytes)
         rt_conn_login_reserve(&relay->peer.conn, bytes, on_reserved);
 }
 
-static void on_room(struct rt_account_wait *wait) {
+static void on_memory(struct rt_account_wait *wait) {
     header_offer(rt_container_of(wait, struct real_nng_relay, room));
 }
 
@@ -149,7 +149,7 @@ static rt_err frame_measure(struct rt_conn *conn, struct rt_bytes have, size_t *
     return RT_OK;
 }
 
-static void greeting_take(struct real_nng_relay *relay, struct rt_bytes greeting) {
+static void greeting_handle(struct real_nng_relay *relay, struct rt_bytes greeting) {
     if (!rt_bytes_starts_with(greeting, RT_BYTES_LITERAL("\0SP\0")))
         return rt_conn_close(&relay->peer.conn, RT_EPROTO);
     memcpy(relay->greeting, greeting.data, sizeof(relay->greeting));
@@ -158,7 +158,7 @@ static void greeting_take(struct real_nng_relay *relay, struct rt_bytes greeting
     relay->events->on_greeting(relay);
 }
 
-static void header_take(struct real_nng_relay *relay, struct rt_bytes header) {
+static void header_handle(struct real_nng_relay *relay, struct rt_bytes header) {
     struct rt_reader reader = rt_reader_over(rt_bytes_skip(header, header.size - LENGTH_SIZE));
     uint64_t size = rt_read_be64(&reader);
     if (header.size == IPC_HEADER_SIZE && !rt_bytes_starts_with(header, IPC_PREFIX))
@@ -172,7 +172,7 @@ static void header_take(struct real_nng_relay *relay, struct rt_bytes header) {
 
 // Offers the head of a large message for a login, so that a peer with valid credentials does not
 // wait for memory among peers that have none.
-static void head_take(struct real_nng_relay *relay, struct rt_bytes head) {
+static void head_handle(struct real_nng_relay *relay, struct rt_bytes head) {
     rt_buf_append(&relay->head, head);
     relay->awaits_head = false;
     if (!relay->is_logged_in) relay->events->on_head(relay, head);
@@ -182,15 +182,15 @@ static void head_take(struct real_nng_relay *relay, struct rt_bytes head) {
 }
 
 static void peer_frame_pass(struct real_nng_relay *relay, struct rt_bytes bytes) {
-    if (!relay->peer.has_greeted) return greeting_take(relay, bytes);
+    if (!relay->peer.has_greeted) return greeting_handle(relay, bytes);
     if (!relay->library.is_alive) return;
     if (relay->awaits_head) {
-        head_take(relay, bytes);
+        head_handle(relay, bytes);
     } else if (relay->peer.body_rest) {
         relay->peer.body_rest -= bytes.size;
         rt_conn_send(&relay->library.conn, bytes);
     } else {
-        header_take(relay, bytes);
+        header_handle(relay, bytes);
     }
     if (rt_conn_is_full(&relay->library.conn)) rt_conn_pause(&relay->peer.conn);
 }

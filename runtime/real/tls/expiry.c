@@ -60,7 +60,7 @@ static void file_add(struct rt_tls_context *context, bool is_trust) {
     file->logged_days = INT64_MAX;
 }
 
-void rt_tls_expiry_note(struct rt_tls_context *context) {
+void rt_tls_expiry_register(struct rt_tls_context *context) {
     pthread_mutex_lock(&list.lock);
     if (list.collects) {
         file_add(context, false);

@@ -20,7 +20,7 @@ static void requests_try(const struct amqp_model *model, const struct amqp_recor
         struct proto_amqp_error error;
         struct amqp_plan plan = {0};
         if (!amqp_request_prepare(&intent.request, &names, model->name, &error))
-            amqp_plan_make(&plan, model, &intent, &error);
+            amqp_plan_build(&plan, model, &intent, &error);
         amqp_plan_fini(&plan);
     }
 }

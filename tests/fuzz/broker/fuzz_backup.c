@@ -14,7 +14,7 @@ static void manifest_try(struct rt_bytes body, struct rt_arena *arena) {
     struct backup_manifest manifest;
     rt_buf_append(&object, RT_BYTES_LITERAL("GBKM\1"));
     backup_compress(body, &object);
-    backup_sum_append(&object, 0);
+    backup_checksum_append(&object, 0);
     if (!backup_manifest_decode(rt_buf_bytes(&object), arena, &manifest, NULL)) {
         const struct backup_key of_backups = backup_key_of_backups(&key);
         manifest.key = &of_backups;
@@ -36,7 +36,7 @@ static void piece_try(struct rt_bytes input) {
     assert(backup_piece_unseal(input, &key, &bytes) || bytes.size < input.size);
     rt_buf_clear(&bytes);
     rt_buf_append(&bytes, input);
-    backup_sum_append(&bytes, 0);
+    backup_checksum_append(&bytes, 0);
     for (uint32_t entries = 1; entries < 4; entries++) {
         const struct backup_piece piece = {.size = (uint32_t)bytes.size, .entries = entries};
         if (backup_piece_open(rt_buf_bytes(&bytes), 7, &piece, &reader)) continue;

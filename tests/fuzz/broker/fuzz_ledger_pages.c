@@ -30,7 +30,7 @@ static void page_check(struct rt_bytes bytes, struct rt_arena *arena) {
         rows.ledgers[0].ledger < 0)
         return;
     const struct broker_page page = broker_page_summarize(rows.ledgers, rows.ledger_count, arena);
-    const struct broker_table_block block = broker_block_make(rows.ledgers, page.count, arena);
+    const struct broker_table_block block = broker_block_build(rows.ledgers, page.count, arena);
     size_t count = broker_block_decode(&block, page.first_ledger, lines, LINES_MAX);
     assert(count == page.count && lines[count - 1].ledger == page.last_ledger);
 }

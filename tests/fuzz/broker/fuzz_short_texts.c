@@ -108,7 +108,7 @@ static void proxy_config_check(char **lines) {
     config.service_url = lines[4];
     config.web_url = lines[5];
     config.response_headers = lines[6];
-    rt_err err = proxy_config_settle(&config, &why);
+    rt_err err = proxy_config_finalize(&config, &why);
     assert(err || config.service_count);
     for (const char **text = config.headers; !err && *text; text++) assert(!strpbrk(*text, "\r\n"));
     rt_arena_fini(&config.arena);

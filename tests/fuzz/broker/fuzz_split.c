@@ -24,7 +24,7 @@ static void piece_check(struct rt_bytes piece, uint32_t index,
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct broker_entry_messages batch = {0};
     struct broker_split_batch split;
-    if (!broker_split_batch_make(&split, RT_BYTES(data, size), PROTO_PULSAR_MESSAGE_SIZE_MAX))
+    if (!broker_split_batch_build(&split, RT_BYTES(data, size), PROTO_PULSAR_MESSAGE_SIZE_MAX))
         return 0;
     rt_err err = broker_entry_messages_read(&batch, RT_BYTES(data, size));
     assert(!err && batch.count == split.mark.count);

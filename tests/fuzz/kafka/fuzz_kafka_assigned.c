@@ -20,7 +20,7 @@ static void check_records(struct rt_bytes value) {
     for (struct kafka_roster_topic *topic = roster.topics; topic;
          topic = topic->hh.next, id.bytes[0]++)
         kafka_roster_learn_topic(&roster, topic->name, id, 3);
-    kafka_plan_make(&roster);
+    kafka_plan_build(&roster);
     kafka_roster_fini(&roster);
 }
 

@@ -15,7 +15,7 @@ static void round_trip(struct broker_idempotents *table) {
     broker_idempotents_clear(table);
     bool is_loaded = count == 1 && broker_idempotents_load(table, saved);
     assert(is_loaded && table->by_id->batch_count == before.batch_count);
-    broker_idempotents_judge(table, &batch);
+    broker_idempotents_admit(table, &batch);
     assert(batch.verdict == BROKER_SEQUENCE_DUPLICATE);
     assert(batch.range.offset == before.batches[0].offset);
     rt_arena_fini(&arena);

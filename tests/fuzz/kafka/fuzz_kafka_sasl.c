@@ -30,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         assert(login.data.size && login.data.size + login.wanted_role.size < size);
     scram_try(&scram, first, second);
     if (!kafka_endpoints_parse(rt_arena_text(&scram.arena, first), &all, NULL) && all.count &&
-        !kafka_endpoint_secure(&all.items[0], rt_arena_text(&scram.arena, second), NULL))
+        !kafka_endpoint_set_security(&all.items[0], rt_arena_text(&scram.arena, second), NULL))
         assert(all.items[0].scheme.size);
     rt_arena_fini(&scram.arena);
     return 0;

@@ -41,7 +41,7 @@ static void on_request(void *peer, const struct mqtt_request *request) {
         assert(request->filters[i].refusal || request->filters[i].filter.size);
     if (request->type == MQTT_REQUEST_DISCONNECT) return mqtt_peer_close(peer, 0);
     mqtt_peer_confirm(peer, request->number);
-    if (request->type == MQTT_REQUEST_PUBLISH && mqtt_peer_can_take(peer))
+    if (request->type == MQTT_REQUEST_PUBLISH && mqtt_peer_can_receive(peer))
         mqtt_peer_deliver(peer, 0, &(struct mqtt_delivery){.message = &request->message});
 }
 

@@ -387,13 +387,13 @@ static void manifest_downgrade(struct object *manifest) {
     enum { HEAD_SIZE = 4 + 1 + RT_SHA256_SIZE };
     struct rt_bytes bytes = rt_buf_bytes(&manifest->data);
     struct rt_buf body = {0};
-    cr_assert(backup_sum_take(&bytes));
-    cr_assert(!backup_expand(rt_bytes_skip(bytes, HEAD_SIZE), 1 << 20, &body));
+    cr_assert(backup_checksum_strip(&bytes));
+    cr_assert(!backup_decompress(rt_bytes_skip(bytes, HEAD_SIZE), 1 << 20, &body));
     body.size--;  // verified_pack, which is 0
     rt_buf_clear(&manifest->data);
     rt_buf_append(&manifest->data, RT_BYTES_LITERAL("GBKM\2"));
     backup_compress(rt_buf_bytes(&body), &manifest->data);
-    backup_sum_append(&manifest->data, 0);
+    backup_checksum_append(&manifest->data, 0);
     rt_buf_fini(&body);
 }
 

@@ -564,7 +564,7 @@ static void queue_open(void *service) {
 }
 
 static void queue_count(void *needs_count) {
-    broker_backlog_need(queue.backlog, false, needs_count != NULL);
+    broker_backlog_set_needs(queue.backlog, false, needs_count != NULL);
     queue.counts = broker_backlog_counts(queue.backlog);
 }
 

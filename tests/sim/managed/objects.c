@@ -103,7 +103,7 @@ rt_err object_store_open(struct rt_loop *loop, const struct object_store_setting
     return RT_OK;
 }
 
-void object_store_give_up(struct object_store *store) {
+void object_store_cancel_all(struct object_store *store) {
     (void)store;
     objects_answer(the, RT_ECANCELED, false);
 }

@@ -46,7 +46,7 @@ static void objects_write(enum index_kind kind) {
     struct offload_keys keys;
     struct offload_writer writer;
     struct offload_fine_writer fine;
-    offload_keys_make(&keys, 0, 0, 0);
+    offload_keys_build(&keys, 0, 0, 0);
     memcpy(data->key, keys.data, sizeof(keys.data));
     memcpy(index_object->key, keys.index, sizeof(keys.index));
     data->is_there = index_object->is_there = true;

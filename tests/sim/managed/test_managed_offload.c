@@ -183,7 +183,7 @@ static void race(struct rt_task *task) {
     struct racing *racing = rt_container_of(task, struct racing, task);
     racing->read = (struct managed_read){.first = 3, .count_max = 1};
     managed_ledger_read(user.ledger, &racing->read, on_raced);
-    managed_ledger_offload_by(user.ledger, NULL, false);
+    managed_ledger_set_offload(user.ledger, NULL, false);
     user.storage.ledgers[user.entries[1].position.ledger].is_there = false;
 }
 

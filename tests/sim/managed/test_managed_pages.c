@@ -160,7 +160,7 @@ static void probe(uint64_t ordinal) {
 static bool times_note(struct managed_op *op, struct managed_draft *draft) {
     (void)op;
     for (size_t i = 0; i < draft->next.ledger_count; i++)
-        managed_ledger_times_note(draft->arena, &draft->ledgers[i], 100 + i, 100 + i);
+        managed_ledger_times_record(draft->arena, &draft->ledgers[i], 100 + i, 100 + i);
     return true;
 }
 
@@ -232,10 +232,10 @@ Test(managed_pages, retention_counts_the_bytes_and_times_in_pages) {
     ledgers_add(8);
     const int64_t ledger_bytes = (int64_t)managed_ledger_bytes_behind(user.ledger, 0) / 12;
     cr_assert_eq(user_ack(&user, 1, 12 * ENTRIES), RT_OK);
-    managed_ledger_retain(user.ledger, -1, 10 * ledger_bytes);
+    managed_ledger_set_retention(user.ledger, -1, 10 * ledger_bytes);
     cr_assert_eq(user_trim(&user), RT_OK);
     cr_expect_eq(objects_count(), 10);
-    managed_ledger_retain(user.ledger, 9000, -1);
+    managed_ledger_set_retention(user.ledger, 9000, -1);
     cr_assert_eq(user_trim(&user), RT_OK);
     cr_expect_eq(objects_count(), 8);
     end();

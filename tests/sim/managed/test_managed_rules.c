@@ -561,7 +561,7 @@ static int64_t size_kept(void) {
 
 Test(managed_rules, retention_by_size_keeps_at_least_that_size) {
     fill(10);
-    managed_ledger_retain(user.ledger, -1, 3500);
+    managed_ledger_set_retention(user.ledger, -1, 3500);
     cr_expect_eq(user_trim(&user), RT_OK);
     cr_expect_geq(size_kept(), 3500);
     cr_expect_lt(size_kept(), 3500 + 1000);
@@ -570,7 +570,7 @@ Test(managed_rules, retention_by_size_keeps_at_least_that_size) {
 
 Test(managed_rules, retention_by_time_keeps_younger_ledgers) {
     fill(3);
-    managed_ledger_retain(user.ledger, 60000, -1);
+    managed_ledger_set_retention(user.ledger, 60000, -1);
     cr_expect_eq(user_trim(&user), RT_OK);
     cr_expect_geq(size_kept(), 3000);
     user_pass_ms(&user, 61000);
@@ -583,7 +583,7 @@ Test(managed_rules, a_retention_limit_of_zero_keeps_nothing) {
     static const int64_t limits[][2] = {{60000, 0}, {-1, 0}, {0, 1 << 20}, {0, -1}, {0, 0}};
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
         fill(3);
-        managed_ledger_retain(user.ledger, limits[i][0], limits[i][1]);
+        managed_ledger_set_retention(user.ledger, limits[i][0], limits[i][1]);
         user_pass_ms(&user, 1);
         cr_expect_eq(user_trim(&user), RT_OK);
         cr_expect_eq(size_kept(), 0, "%zu", i);
@@ -620,7 +620,7 @@ Test(managed_rules, a_consumed_ledger_of_a_reopened_topic_is_trimmed) {
 
 Test(managed_rules, truncation_keeps_only_unconsumed_entries) {
     fill(2);
-    managed_ledger_retain(user.ledger, -1, -1);
+    managed_ledger_set_retention(user.ledger, -1, -1);
     cr_expect_eq(user_append(&user, 3), 0);
     cr_expect_eq(user_truncate(&user), RT_OK);
     cr_expect_eq(size_kept(), 300);

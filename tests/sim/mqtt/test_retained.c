@@ -137,7 +137,7 @@ static void copy_publish(void *argument) {
                                     .time_us = (now_ms - self->age_s * UINT64_C(1000)) * 1000};
     struct client_replicated_entry made;
     struct broker_entry_facts facts;
-    cr_assert(!client_replicated_entry_make(&original, CLIENT_BY_POSITION, &made));
+    cr_assert(!client_replicated_entry_build(&original, CLIENT_BY_POSITION, &made));
     rt_buf_append(&made.head, made.payload);
     struct rt_slice entry = rt_slice_copy(
         pool, NULL, self->is_original ? rt_slice_bytes(original.bytes) : rt_buf_bytes(&made.head));

@@ -175,7 +175,7 @@ static void session_deliver(struct session *session) {
     uint8_t qos = (uint8_t)(1 + draw(2));
     if (!session->peer || session->flights[id].tag || flight_count(session->flights) == WINDOW)
         return;
-    if (!mqtt_peer_can_take(session->peer)) return;
+    if (!mqtt_peer_can_receive(session->peer)) return;
     session->flights[id] =
         (struct flight){.tag = ++session->last_tag, .qos = qos, .is_shared = qos == 1 && draw(2)};
     flight_send(session, id);
@@ -358,7 +358,7 @@ static void broadcast(void) {
     shard_start();
     for (size_t i = 0; i < DEVICES; i++) {
         struct mqtt_peer *peer = world.sessions[i].peer;
-        if (peer && mqtt_peer_can_take(peer))
+        if (peer && mqtt_peer_can_receive(peer))
             mqtt_peer_deliver(peer, 1, &(struct mqtt_delivery){.message = &message});
     }
 }
@@ -437,11 +437,11 @@ Test(mqtt_link, an_invalid_request_ends_only_its_own_connection) {
 }
 
 static void first_leave_check(void) {
-    CHECK(mqtt_channel_leave_check(world.devices[0].channel));
+    CHECK(mqtt_channel_delegate_check(world.devices[0].channel));
 }
 
 static void second_keep_check(void) {
-    CHECK(!mqtt_channel_leave_check(world.devices[1].channel));
+    CHECK(!mqtt_channel_delegate_check(world.devices[1].channel));
 }
 
 Test(mqtt_link, a_device_that_needs_checks_never_reaches_a_shard_without_them) {

@@ -35,11 +35,11 @@ static void append(struct broker_unit_log *log, const char *name, struct rt_byte
 
 static void poll_fire(struct rt_timer *timer) {
     struct reader *reader = rt_container_of(timer, struct reader, poll);
-    if (!reader->units.is_known) broker_units_begin(&reader->units);
+    if (!reader->units.is_known) broker_units_reload_begin(&reader->units);
     for (unsigned end = written; reader->read < end; reader->read++)
-        broker_units_take(&reader->units, rows[reader->read].name,
-                          rt_bytes_of(rows[reader->read].text));
-    if (!reader->units.is_known) broker_units_end(&reader->units);
+        broker_units_apply(&reader->units, rows[reader->read].name,
+                           rt_bytes_of(rows[reader->read].text));
+    if (!reader->units.is_known) broker_units_reload_end(&reader->units);
     rt_timer_after(timer, POLL_MS * RT_NS_PER_MS);
 }
 

@@ -27,8 +27,8 @@ static void on_rows(struct rt_task *task) {
         unsigned at = table.read++;
         if (at >= table.lost_from && at < table.lost_upto) continue;
         if (table.stops_at && at == table.stops_at) broker_owners_stop(table.broker->owners);
-        broker_units_take(&table.units, table.rows[at % ROWS].name,
-                          rt_bytes_of(table.rows[at % ROWS].text));
+        broker_units_apply(&table.units, table.rows[at % ROWS].name,
+                           rt_bytes_of(table.rows[at % ROWS].text));
     }
 }
 
@@ -67,8 +67,8 @@ static void made(struct process *broker) {
 
 static void known_act(struct process *broker) {
     (void)broker;
-    broker_units_begin(&table.units);
-    broker_units_end(&table.units);
+    broker_units_reload_begin(&table.units);
+    broker_units_reload_end(&table.units);
     act.is_done = true;
 }
 

@@ -23,7 +23,7 @@ static void proxy_boot(struct rt_sim_program *program, struct rt_machine *machin
     self->config = (struct proxy_config){0};
     self->machine = machine;
     if (proxy_config_load(&self->config, &source, &report) ||
-        proxy_config_settle(&self->config, &why) ||
+        proxy_config_finalize(&self->config, &why) ||
         proxy_open(machine, &self->config, "test", &self->proxy, &why) ||
         proxy_listen(self->proxy, &why))
         rt_sim_fail(world.sim, "a proxy does not start: %s", why.text);

@@ -146,7 +146,7 @@ static void round_fire(struct rt_timer *timer) {
         slot_add(self, RECORD_CHANGE, slot, NULL);
     (void)mqtt_record_begin(self->shard, MQTT_PART_SESSIONS, RECORD_CHANGE);
     mqtt_record_end(self->shard);
-    mqtt_shard_wait(self->shard, &round->waiter, on_round_stored);
+    mqtt_shard_wait_stored(self->shard, &round->waiter, on_round_stored);
 }
 
 // Reads the messages while rounds and passes go on.

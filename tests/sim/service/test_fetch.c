@@ -281,7 +281,7 @@ static void on_records_deleted(struct broker_offset_query *query, rt_err err) {
 }
 
 static void records_deletion_start(void *query) {
-    broker_offsets_ask(cluster_topic(cluster_owner(TOPIC), TOPIC), query);
+    broker_offsets_query(cluster_topic(cluster_owner(TOPIC), TOPIC), query);
 }
 
 static void records_delete_below(int64_t offset) {

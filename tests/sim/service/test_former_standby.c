@@ -256,9 +256,9 @@ Test(sim_former_standby, a_subscription_with_a_different_namesake_stops_travelli
     BEGIN(KEEPS_ALL);
     cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/s", NULL), 204);
     step_run(separate_forge, REPLICATION_SHARE_MARK, NULL);
-    cr_assert(replication_position_travels(subscription("s")));
+    cr_assert(replication_position_is_replicated(subscription("s")));
     upgrade(FOLLOWS);
-    cr_expect_not(replication_position_travels(subscription("s")));
+    cr_expect_not(replication_position_is_replicated(subscription("s")));
     end();
 }
 

@@ -393,9 +393,9 @@ static void shares_try(struct broker_service *service) {
     cr_expect(broker_principal_admits(&admin, max + 1, "peer"));
     broker_principal_release(&client.principal, max - 1);
     uint64_t now_ns = rt_loop_now(service->loop);
-    cr_expect_eq(broker_principal_spend(&client.principal, now_ns, 100), 200);
-    cr_expect_eq(broker_principal_spend(&same, now_ns, 100), 400);
-    cr_expect_eq(broker_principal_spend(&admin, now_ns, 100), 0);
+    cr_expect_eq(broker_principal_charge_time(&client.principal, now_ns, 100), 200);
+    cr_expect_eq(broker_principal_charge_time(&same, now_ns, 100), 400);
+    cr_expect_eq(broker_principal_charge_time(&admin, now_ns, 100), 0);
     for (size_t i = 0; i < 3; i++) broker_principal_fini(all[i]);
 }
 

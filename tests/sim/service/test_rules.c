@@ -284,8 +284,8 @@ static struct {
 static void origin_ask(struct broker_origins_wait *wait) {
     const struct broker_auth *auth = cluster_service(1, 1)->auth;
     origin.questions++;
-    origin.is_stored = broker_origin_note(auth, RT_BYTES_LITERAL(FULL("a")),
-                                          RT_BYTES_LITERAL(FULL("graves")), false);
+    origin.is_stored = broker_origin_record(auth, RT_BYTES_LITERAL(FULL("a")),
+                                            RT_BYTES_LITERAL(FULL("graves")), false);
     if (!origin.is_stored) broker_origins_await(auth, wait, origin_ask);
 }
 

@@ -26,7 +26,7 @@ static void front_boot(struct rt_sim_program *program, struct rt_machine *machin
              region_names[self->region]);
     self->config = (struct proxy_config){0};
     if (proxy_config_load(&self->config, &source, &report) ||
-        proxy_config_settle(&self->config, &why) ||
+        proxy_config_finalize(&self->config, &why) ||
         proxy_open(machine, &self->config, "simulated", &self->proxy, &why) ||
         proxy_listen(self->proxy, &why))
         rule_broken("servers start", "the proxy does not start: %s", why.text);

@@ -191,7 +191,7 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
         if (!broker_page_name_parse(process.pages[i], &kind, &id) || kind != BROKER_PAGE_ROWS)
             continue;
         process.record_count += err || (op->version > broker_page_id_version(id) &&
-                                        !broker_directory_names(&record.directory, id));
+                                        !broker_directory_has_id(&record.directory, id));
     }
     folder_next();
 }

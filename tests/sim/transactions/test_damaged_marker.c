@@ -103,7 +103,7 @@ Test(sim_damaged_marker, a_low_watermark_does_not_abort_the_transaction) {
     driver_kill();
     commit((struct broker_txn_id){.least = txn.least + 1}, (int64_t)txn.least);
     cluster_pass_ms(5000);
-    cr_assert(broker_txn_on_topic(driver.topic, &txn, &first, &is_aborted));
+    cr_assert(broker_txn_is_on_topic(driver.topic, &txn, &first, &is_aborted));
     cr_assert_not(is_aborted);
     commit(txn, -1);
     driver_consume(BROKER_SUB_EXCLUSIVE);

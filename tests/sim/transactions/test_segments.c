@@ -155,7 +155,7 @@ static void on_got(struct broker_snapshot_get *get, rt_err err, struct rt_bytes 
     for (test.segments = 0;
          broker_own_segments_next(&get->segments, RT_BYTES(NULL, 0), &key, &record);
          test.segments++)
-        (void)broker_own_segments_written(&get->segments);
+        (void)broker_own_segments_on_written(&get->segments);
     broker_own_segments_fini(&get->segments);
     rt_buf_fini(&key);
 }

@@ -36,7 +36,7 @@ static void change(struct amqp_model *model, struct amqp_change_request request,
     struct proto_amqp_error error;
     struct amqp_plan plan = {0};
     if (!amqp_request_prepare(&intent.request, &names, "v", &error))
-        amqp_plan_make(&plan, model, &intent, &error);
+        amqp_plan_build(&plan, model, &intent, &error);
     cr_assert(!error.code, "%s", error.text);
     for (size_t i = 0; i < plan.count; i++) {
         const struct broker_folder_edit *edit = &plan.edits[i];

@@ -43,7 +43,7 @@ static bool publish(struct rt_bytes headers, const char *expiration) {
         .expiration = rt_bytes_of(expiration ? expiration : "")};
     struct amqp_publication publication = {B("x"), B("k"), &properties,
                                            rt_slice_copy(pool, NULL, B("body")), 1000};
-    message_replace(amqp_message_publish(pool, &publication, &error));
+    message_replace(amqp_message_from_publish(pool, &publication, &error));
     rt_slice_drop(&publication.body);
     return message != NULL;
 }

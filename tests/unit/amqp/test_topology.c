@@ -106,7 +106,7 @@ static enum proto_amqp_code change(struct amqp_change_request request) {
     struct proto_amqp_error error;
     struct amqp_plan plan = {0};
     if (!amqp_request_prepare(&intent.request, &names, "v", &error))
-        amqp_plan_make(&plan, &model, &intent, &error);
+        amqp_plan_build(&plan, &model, &intent, &error);
     for (size_t i = 0; i < plan.count; i++) {
         const struct broker_folder_edit *edit = &plan.edits[i];
         const struct broker_folder_record record = {edit->key, edit->data,

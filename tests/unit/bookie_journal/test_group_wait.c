@@ -33,7 +33,7 @@ static struct outcome stream_run(struct stream stream) {
             outcome.timers += until_ns < next_ns;
             now_ns = next_ns < until_ns ? next_ns : until_ns;
         }
-        bookie_group_wait_note_write(&wait, now_ns);
+        bookie_group_wait_record_write(&wait, now_ns);
         outcome.waits += now_ns > ready_ns;
         if (now_ns - ready_ns > outcome.longest_wait_ns)
             outcome.longest_wait_ns = now_ns - ready_ns;

@@ -8,8 +8,8 @@ static unsigned extents_store(struct bookie_compression *compression, int64_t fi
                               bool shrinks) {
     unsigned attempts = 0;
     for (int64_t ledger = first; ledger < first + count; ledger++) {
-        if (!bookie_compression_try(compression, ledger)) continue;
-        bookie_compression_note(compression, ledger, shrinks);
+        if (!bookie_compression_should_try(compression, ledger)) continue;
+        bookie_compression_record(compression, ledger, shrinks);
         attempts++;
     }
     return attempts;

@@ -11,7 +11,7 @@
 // One add in each millisecond. Returns the time after the last.
 static uint64_t adds_note(struct bookie_pace *pace, uint64_t now_ns, unsigned count,
                           uint64_t took_ns) {
-    while (count--) bookie_pace_note_add(pace, now_ns += MS, took_ns);
+    while (count--) bookie_pace_record_add(pace, now_ns += MS, took_ns);
     return now_ns;
 }
 

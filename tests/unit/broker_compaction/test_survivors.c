@@ -24,8 +24,8 @@ static struct broker_survivors *run(uint64_t count, uint64_t keys, size_t bytes_
                 broker_survivors_add(survivors, key, i + 1);
         }
         cr_expect_leq(survivors->bytes, bytes_max);
-        while (broker_survivors_mark(survivors)) continue;
-    } while (broker_survivors_again(survivors));
+        while (broker_survivors_mark_kept(survivors)) continue;
+    } while (broker_survivors_next_pass(survivors));
     return survivors;
 }
 
@@ -59,7 +59,7 @@ Test(broker_survivors, a_deleted_key_may_come_back) {
     broker_survivors_remove(survivors, RT_BYTES_LITERAL("a"));
     broker_survivors_add(survivors, RT_BYTES_LITERAL("a"), 3);
     broker_survivors_remove(survivors, RT_BYTES_LITERAL("b"));
-    while (broker_survivors_mark(survivors)) continue;
+    while (broker_survivors_mark_kept(survivors)) continue;
     cr_expect_eq(survivors->kept.count, 1);
     cr_expect(broker_ordinal_set_has(&survivors->kept, 3));
     broker_survivors_free(survivors);
@@ -71,12 +71,12 @@ static uint64_t survivor_of(const uint64_t times[3], bool replaces_equal) {
     struct broker_survivors *survivors = broker_survivors_new(seed, SIZE_MAX);
     uint64_t found = 0;
     for (uint64_t i = 0; i < 3; i++) {
-        broker_survivors_event_time(survivors, times[i], replaces_equal);
+        broker_survivors_set_event_time(survivors, times[i], replaces_equal);
         broker_survivors_add(survivors, RT_BYTES_LITERAL("a"), i + 1);
         for (size_t other = 1; other <= 24; other++)  // makes the table grow
             broker_survivors_add(survivors, RT_BYTES(others, other), i + 1);
     }
-    while (broker_survivors_mark(survivors)) continue;
+    while (broker_survivors_mark_kept(survivors)) continue;
     for (uint64_t i = 1; i <= 3; i++) {
         if (broker_ordinal_set_has(&survivors->kept, i)) found = i;
     }
@@ -93,11 +93,11 @@ Test(broker_survivors, the_newest_event_survives) {
 
 Test(broker_survivors, an_old_event_does_not_delete_its_key) {
     struct broker_survivors *survivors = broker_survivors_new(seed, SIZE_MAX);
-    broker_survivors_event_time(survivors, 9, true);
+    broker_survivors_set_event_time(survivors, 9, true);
     broker_survivors_add(survivors, RT_BYTES_LITERAL("a"), 1);
-    broker_survivors_event_time(survivors, 8, true);
+    broker_survivors_set_event_time(survivors, 8, true);
     broker_survivors_remove(survivors, RT_BYTES_LITERAL("a"));
-    while (broker_survivors_mark(survivors)) continue;
+    while (broker_survivors_mark_kept(survivors)) continue;
     cr_expect_eq(survivors->kept.count, 1);
     broker_survivors_free(survivors);
 }
@@ -123,8 +123,8 @@ Test(broker_survivors, the_newest_version_survives_in_any_order_of_arrival) {
             survivors->version = versions[(i / KEYS + i % KEYS) % 3];
             broker_survivors_add(survivors, key_of(i % KEYS, text, sizeof(text)), i + 1);
         }
-        while (broker_survivors_mark(survivors)) continue;
-    } while (broker_survivors_again(survivors));
+        while (broker_survivors_mark_kept(survivors)) continue;
+    } while (broker_survivors_next_pass(survivors));
     cr_expect_gt(survivors->passes, 1);
     for (uint64_t i = 0; i < 3 * (uint64_t)KEYS; i++)
         cr_assert_eq(broker_ordinal_set_has(&survivors->kept, i + 1),

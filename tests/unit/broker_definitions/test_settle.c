@@ -45,7 +45,7 @@ static bool step(int at, bool is_explicit) {
                                          .is_recent = self->record.local_ms >= self->period_ms,
                                          .cluster = names[at],
                                          .now_ms = ++now_ms + self->clock_ms};
-    bool applies = definition_settle(&self->record, &view) == DEFINITION_APPLY;
+    bool applies = definition_reconcile(&self->record, &view) == DEFINITION_APPLY;
     if (!self->record.version) self->record.here = (struct broker_definition_here){0};
     if (applies) self->value = (int)json_integer_value(self->record.value);
     json_decref(value);

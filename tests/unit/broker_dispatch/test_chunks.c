@@ -31,7 +31,7 @@ static void entry_put(struct stage *self, const char *uuid, int index, int count
     if (self->topic.name.is_persistent)
         stage_store(self, payload);
     else
-        broker_topic_pass(&self->topic, &facts, payload);
+        broker_topic_pass_through(&self->topic, &facts, payload);
     rt_slice_drop(&payload);
     rt_buf_fini(&bytes);
 }

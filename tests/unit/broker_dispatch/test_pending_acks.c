@@ -103,12 +103,12 @@ static bool ack_upto(const struct broker_txn_id *id, uint64_t ordinal) {
 
 static bool is_held(uint64_t ordinal) {
     const struct broker_batch_acks *left = broker_acks_batch(&acks, ordinal);
-    return broker_held_acks_hold(&held, ordinal, &left);
+    return broker_held_acks_cover_entry(&held, ordinal, &left);
 }
 
 static uint64_t left_of(uint64_t ordinal) {
     const struct broker_batch_acks *left = broker_acks_batch(&acks, ordinal);
-    cr_assert_not(broker_held_acks_hold(&held, ordinal, &left));
+    cr_assert_not(broker_held_acks_cover_entry(&held, ordinal, &left));
     return left ? left->words[0] : UINT64_MAX;
 }
 

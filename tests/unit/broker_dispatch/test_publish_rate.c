@@ -68,7 +68,7 @@ Test(broker_publish_rate, a_loop_with_a_small_share_of_a_limit_waits_at_most_a_s
     stage_join(&stage, 0, BROKER_SUB_EXCLUSIVE, 4000);
     stage_append(&stage, 2, (struct stage_message){.batch = 100});
     cr_expect_eq(stage.consumers[0].count, 1);
-    cr_expect_eq(broker_subscription_throttled(stage.subscription), RT_NS_PER_S);
+    cr_expect_eq(broker_subscription_throttle_ns(stage.subscription), RT_NS_PER_S);
     stage_close(&stage);
 }
 

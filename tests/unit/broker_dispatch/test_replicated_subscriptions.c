@@ -46,7 +46,7 @@ static void answered(const char *cluster, uint64_t ordinal) {
                                               .count = 1};
     replication_marker_encode(&marker, RT_BYTES(NULL, 0), 1, &entry);
     cr_assert(!broker_entry_facts(rt_buf_bytes(&entry), &facts));
-    replicated_subscriptions_marker(test.self, cluster, &read, &facts);
+    replicated_subscriptions_on_marker(test.self, cluster, &read, &facts);
     rt_buf_fini(&entry);
 }
 

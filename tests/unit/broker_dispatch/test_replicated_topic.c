@@ -18,7 +18,7 @@ static void load(struct stage *stage) {
     stage->topic.loading = &loading;
     broker_part_replication.on_topic_load(&stage->topic, false);
     stage->topic.loading = NULL;
-    cr_expect_eq(broker_topic_subscribing(&stage->topic), 0);
+    cr_expect_eq(broker_topic_subscribing_count(&stage->topic), 0);
 }
 
 static void load_elsewhere(struct stage *stage) {

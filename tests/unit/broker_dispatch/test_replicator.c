@@ -301,13 +301,13 @@ Test(broker_replicator, nothing_is_sent_to_a_topic_with_other_partitions) {
     remote.partitions = 3;
     stage_turn(&stage, open_producer);
     cr_expect_eq(remote.sent_count, 0);
-    cr_expect(strstr(broker_replicator_trouble(remote.replicator), "partitions"));
+    cr_expect(strstr(broker_replicator_stall_reason(remote.replicator), "partitions"));
     stage_turn(&stage, end);
     stage_close(&stage);
 }
 
 static bool is_held_up_by(const char *words) {
-    return strstr(broker_replicator_trouble(remote.replicator), words) != NULL;
+    return strstr(broker_replicator_stall_reason(remote.replicator), words) != NULL;
 }
 
 static void wake(struct stage *stage) {
@@ -333,7 +333,7 @@ Test(broker_replicator, after_a_lost_connection_it_says_why_and_believes_in_copi
     remote.sees_copies = true;
     stage_turn(&stage, confirm);
     cr_expect_eq(done(), 3);
-    cr_expect_str_empty(broker_replicator_trouble(remote.replicator));
+    cr_expect_str_empty(broker_replicator_stall_reason(remote.replicator));
     stage_turn(&stage, end);
     stage_close(&stage);
 }
@@ -396,7 +396,7 @@ Test(broker_replicator, silence_of_the_other_cluster_is_a_reason) {
     stage_pass_ms(&stage, 11000);
     cr_expect(is_held_up_by("does not answer"));
     stage_turn(&stage, confirm);
-    cr_expect_str_empty(broker_replicator_trouble(remote.replicator));
+    cr_expect_str_empty(broker_replicator_stall_reason(remote.replicator));
     stage_turn(&stage, end);
     stage_close(&stage);
 }
@@ -426,7 +426,7 @@ static void pass_now(struct stage *stage) {
     cr_assert(!broker_entry_facts(rt_buf_bytes(&bytes), &facts));
     struct rt_slice entry =
         rt_slice_copy(rt_loop_slabs(stage->topic.loop), NULL, rt_buf_bytes(&bytes));
-    broker_replicator_pass(remote.replicator, &facts, entry);
+    broker_replicator_forward(remote.replicator, &facts, entry);
     rt_slice_drop(&entry);
     rt_buf_fini(&bytes);
 }

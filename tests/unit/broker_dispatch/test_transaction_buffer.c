@@ -217,11 +217,11 @@ Test(broker_transaction_buffer, committed_transactions_do_not_use_up_the_memory)
     begin(&stage);
     cr_assert_eq(publish(&stage, 7), RT_OK);
     finish(&stage, 7, true);
-    cr_expect(broker_txn_on_topic(&stage.topic, &id, &first, &is_aborted));
+    cr_expect(broker_txn_is_on_topic(&stage.topic, &id, &first, &is_aborted));
     stage_leave(&stage, 0);
     stage_append(&stage, 10001, (struct stage_message){0});
     stage_turn(&stage, look_after_now);
-    cr_expect_not(broker_txn_on_topic(&stage.topic, &id, &first, &is_aborted));
+    cr_expect_not(broker_txn_is_on_topic(&stage.topic, &id, &first, &is_aborted));
     close_all(&stage);
 }
 

@@ -67,10 +67,10 @@ static const char index_hex[] =
 static rt_err parts_join(const char *segment_key, struct broker_snapshot_parts *parts) {
     *parts = (struct broker_snapshot_parts){0};
     rt_buf_append(&parts->name, rt_bytes_of(topic));
-    broker_snapshot_parts_take(parts, BROKER_SNAPSHOT_INDEX, rt_bytes_of(topic),
-                               from_hex(index_hex));
-    broker_snapshot_parts_take(parts, BROKER_SNAPSHOT_SEGMENTS, rt_bytes_of(segment_key),
-                               from_hex(segment_hex));
+    broker_snapshot_parts_add_record(parts, BROKER_SNAPSHOT_INDEX, rt_bytes_of(topic),
+                                     from_hex(index_hex));
+    broker_snapshot_parts_add_record(parts, BROKER_SNAPSHOT_SEGMENTS, rt_bytes_of(segment_key),
+                                     from_hex(segment_hex));
     return broker_snapshot_parts_join(parts);
 }
 
@@ -161,8 +161,8 @@ Test(broker_txn_snapshots, a_snapshot_above_five_mebibytes_is_stored_and_read) {
     cr_assert(broker_own_segments_plan(&segments, &snapshot, LIMIT));
     while (broker_own_segments_next(&segments, snapshot.topic, &key, &record)) {
         cr_assert_leq(record.size, 256 << 10);
-        broker_snapshot_parts_take(&parts, BROKER_SNAPSHOT_WHOLE, rt_buf_bytes(&key), record);
-        (void)broker_own_segments_written(&segments);
+        broker_snapshot_parts_add_record(&parts, BROKER_SNAPSHOT_WHOLE, rt_buf_bytes(&key), record);
+        (void)broker_own_segments_on_written(&segments);
         rt_buf_clear(&key);
     }
     cr_assert_eq(broker_snapshot_parts_join(&parts), RT_OK);

@@ -20,7 +20,7 @@ static void start(struct stage *stage) {
     rt_list_init(&topic->waiting);
     rt_list_init(&topic->producers);
     broker_part_upkeep.on_loop_start(&stage->topics);
-    broker_upkeep_pace(&stage->topics, &paces);
+    broker_upkeep_set_intervals(&stage->topics, &paces);
 }
 
 static void stop(struct stage *stage) {
@@ -213,13 +213,13 @@ Test(broker_upkeep, reader_keeps_young_and_old_messages_behind_a_durable_subscri
 
 static void one_back(struct stage *stage) {
     broker_subscription_reset(one, 0);
-    broker_upkeep_backlogs(&stage->topics);
+    broker_upkeep_check_backlogs(&stage->topics);
 }
 
 static void search_and_reset(struct stage *stage) {
     (void)broker_subscription_skip(one, 90);
     (void)broker_subscription_skip(stage->subscription, 90);
-    broker_upkeep_backlogs(&stage->topics);
+    broker_upkeep_check_backlogs(&stage->topics);
     broker_subscription_reset(one, 0);
 }
 

@@ -90,8 +90,8 @@ static bool is_taken(struct broker_dedup_producer *sender, struct rt_bytes entry
     struct broker_sequence_ids ids;
     cr_assert(!broker_sequence_ids_of(entry, &ids));
     cr_assert(rt_bytes_equal(ids.producer, RT_BYTES_LITERAL("mover")));
-    if (!broker_dedup_producer_sends(sender, &ids)) return false;
-    broker_dedup_producer_sent(sender, &ids, true);
+    if (!broker_dedup_producer_admit(sender, &ids)) return false;
+    broker_dedup_producer_complete(sender, &ids, true);
     return true;
 }
 
@@ -102,7 +102,7 @@ Test(mover_entry, a_marked_batch_is_stored_once_also_if_its_target_splits_it) {
     struct broker_split_batch split;
     cr_assert(
         !queue_move_copy(batch_make("", members), &(struct queue_move_edit){0}, &stamp, &copy));
-    cr_assert(broker_split_batch_make(&split, rt_buf_bytes(&copy), 1 << 20));
+    cr_assert(broker_split_batch_build(&split, rt_buf_bytes(&copy), 1 << 20));
     const struct rt_bytes first = RT_BYTES(split.bytes.data, split.ends[0]);
     const struct rt_bytes second = rt_bytes_skip(rt_buf_bytes(&split.bytes), first.size);
     cr_expect(is_taken(&sender, first) && !is_taken(&sender, first));

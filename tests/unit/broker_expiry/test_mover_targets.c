@@ -12,7 +12,8 @@ static bool is_permitted(const char *given, bool is_of_subscription) {
     const struct broker_name name = source();
     struct rt_buf full = {0};
     queue_target_complete(&name, rt_bytes_of(given), &full);
-    const char *objection = queue_target_objection(&name, rt_buf_bytes(&full), is_of_subscription);
+    const char *objection =
+        queue_target_refusal_reason(&name, rt_buf_bytes(&full), is_of_subscription);
     rt_buf_fini(&full);
     return !objection;
 }

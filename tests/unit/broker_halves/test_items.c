@@ -11,7 +11,7 @@ Test(halves_items, a_million_items_take_less_than_100_bytes_each) {
     struct half_items items = {.seed = 7};
     for (uint64_t i = 1; i <= 1100000; i++) {
         struct half_item *item = half_items_add(&items, (struct half_key){{i, 0}});
-        half_items_line_up(&items, item, HALF_LINE_CHECKS, i);
+        half_items_set_queue(&items, item, HALF_LINE_CHECKS, i);
         if (i >= 1000 && i % 1000 == 0) cr_assert_lt(half_items_bytes(&items), 80 * i);
     }
     half_items_clear(&items);
@@ -34,8 +34,8 @@ Test(halves_items, index_and_lines_agree_with_a_plain_array) {
         }
         if (!item) item = half_items_add(&items, key_of(number));
         ranks[number] = 1 + (random >> 40);
-        half_items_line_up(&items, item, (random >> 21) % 2 ? HALF_LINE_CHECKS : HALF_LINE_MOVES,
-                           ranks[number]);
+        half_items_set_queue(&items, item, (random >> 21) % 2 ? HALF_LINE_CHECKS : HALF_LINE_MOVES,
+                             ranks[number]);
     }
     const enum half_line lines[] = {HALF_LINE_CHECKS, HALF_LINE_MOVES};
     for (size_t i = 0; i < 2; i++) {

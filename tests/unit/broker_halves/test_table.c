@@ -23,9 +23,9 @@ static void settle(struct owner *owner, struct half_settled settled) {
 }
 
 static void store(struct owner *owner, struct half_record record, bool is_copy) {
-    half_table_begin(&owner->table, &record, is_copy);
+    half_table_begin_append(&owner->table, &record, is_copy);
     owner->log[++owner->last] = record;
-    settle(owner, half_table_end(&owner->table, &record, is_copy, owner->last));
+    settle(owner, half_table_end_append(&owner->table, &record, is_copy, owner->last));
 }
 
 static enum half_judgement request(struct owner *owner, uint64_t id, enum half_request what) {
@@ -49,7 +49,7 @@ static void move_first(struct owner *owner) {
     if (item && item->has_early_commit)
         store(owner, (struct half_record){HALF_RECORD_MOVED, item->key, owner->last, 0, 0}, false);
     else if (item)
-        settle(owner, half_table_moved(&owner->table, item, owner->last));
+        settle(owner, half_table_mark_moved(&owner->table, item, owner->last));
 }
 
 static void forget_first(struct owner *owner) {
@@ -93,13 +93,13 @@ Test(halves_table, no_request_is_dropped_for_a_record_that_is_not_stored_yet) {
     static struct owner owner;
     const struct half_record message = {.kind = HALF_RECORD_PREPARED, .key = key_of(1)};
     const struct half_record verdict = {.kind = HALF_RECORD_ROLLBACK, .key = key_of(2)};
-    half_table_begin(&owner.table, &message, false);
-    half_table_begin(&owner.table, &verdict, false);
+    half_table_begin_append(&owner.table, &message, false);
+    half_table_begin_append(&owner.table, &verdict, false);
     cr_assert_eq(request(&owner, 1, HALF_PREPARE), HALF_WAITS);
     cr_assert_eq(request(&owner, 2, HALF_PREPARE), HALF_WAITS);
     cr_assert_eq(request(&owner, 2, HALF_COMMIT), HALF_WAITS);
-    (void)half_table_end(&owner.table, &message, false, 0);
-    (void)half_table_end(&owner.table, &verdict, false, 0);
+    (void)half_table_end_append(&owner.table, &message, false, 0);
+    (void)half_table_end_append(&owner.table, &verdict, false, 0);
     cr_assert(!owner.table.items.count && !half_table_unfinished(&owner.table));
 }
 

@@ -82,7 +82,7 @@ static rt_err removal(unsigned refusals, bool is_used) {
     has_topic = is_used;
     is_marked = is_end_stored = false;
     ended = 0;
-    space_remove(&self, false, on_removed);
+    namespace_remove(&self, false, on_removed);
     cr_expect_eq(ended, 1);
     rt_arena_fini(&arena);
     return result;

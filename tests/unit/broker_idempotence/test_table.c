@@ -24,7 +24,7 @@ static struct broker_sequenced batch_of(int64_t id, int16_t epoch, int32_t first
 }
 
 static struct broker_sequenced judged(struct broker_sequenced batch) {
-    broker_idempotents_judge(&table, &batch);
+    broker_idempotents_admit(&table, &batch);
     return batch;
 }
 
@@ -41,7 +41,7 @@ static void store(int64_t id, int16_t epoch, int32_t first) {
 
 static enum broker_sequence_verdict verdict(int64_t id, int16_t epoch, int32_t first) {
     const struct broker_sequenced batch = judged(batch_of(id, epoch, first));
-    if (batch.verdict == BROKER_SEQUENCE_NEXT) broker_idempotents_recall(&table, &batch);
+    if (batch.verdict == BROKER_SEQUENCE_NEXT) broker_idempotents_undo_admit(&table, &batch);
     return batch.verdict;
 }
 
@@ -80,7 +80,7 @@ TableTest(a_copy_of_a_pending_batch_waits_for_its_outcome) {
     confirm(first);
     cr_expect_eq(verdict(1, 0, 0), BROKER_SEQUENCE_DUPLICATE);
     cr_expect_eq(verdict(1, 0, 2), BROKER_SEQUENCE_UNDECIDED);
-    broker_idempotents_recall(&table, &second);
+    broker_idempotents_undo_admit(&table, &second);
     cr_expect_eq(verdict(1, 0, 2), BROKER_SEQUENCE_NEXT);
 }
 
@@ -119,7 +119,7 @@ TableTest(a_snapshot_has_the_stored_batches_in_a_fixed_format) {
     cr_assert(count == 1 && number->value == NOW_MS);
     // 01 07 03 15 04 05, 0a 02 14 4e
     cr_expect(rt_bytes_equal(number->name, RT_BYTES_LITERAL("AQcDFQQFCgIUTg==")));
-    broker_idempotents_recall(&table, &pending);
+    broker_idempotents_undo_admit(&table, &pending);
     table_clear();
     struct proto_ml_number cut = *number;
     for (cut.name.size = 0; cut.name.size < number->name.size - 2; cut.name.size++)

@@ -95,7 +95,7 @@ Test(pages, a_table_has_these_bytes_and_notices_any_damage) {
     (void)settled(2);
     rows[1].properties = &date;
     rows[1].property_count = 1;
-    struct broker_table_block block = broker_block_make(rows, 2, &arena);
+    struct broker_table_block block = broker_block_build(rows, 2, &arena);
     const struct rt_bytes table = broker_page_table_encode(&block, 1, &arena);
     cr_assert(
         rt_bytes_equal(RT_BYTES(table.data, table.size - 4), RT_BYTES(body, sizeof(body) - 1)));
@@ -160,7 +160,7 @@ Test(pages, a_built_record_names_all_ledgers_once) {
     for (const struct broker_built_page *made = built.pages; made < built.pages + built.count;
          made++) {
         struct proto_ml_info found;
-        cr_expect(broker_directory_names(&built.record.directory, made->id));
+        cr_expect(broker_directory_has_id(&built.record.directory, made->id));
         if (made->kind == BROKER_PAGE_TABLE) continue;
         const struct broker_page *page = &built.record.directory.pages[pages++];
         cr_assert_eq(broker_page_decode(made->stored, page, &arena, &found), RT_OK);

@@ -114,9 +114,9 @@ Test(text, times_are_read_and_printed) {
 
 Test(text, reserved_characters_are_encoded) {
     struct rt_buf out = {0};
-    text_encode(&out, "a/b c+~\xc3\xa4", true);
+    text_url_encode(&out, "a/b c+~\xc3\xa4", true);
     expect_text(&out, "a/b%20c%2B~%C3%A4");
-    text_encode(&out, "a/b", false);
+    text_url_encode(&out, "a/b", false);
     expect_text(&out, "a%2Fb");
     xml_escape(&out, "\"1&2\"");
     expect_text(&out, "&quot;1&amp;2&quot;");

@@ -182,7 +182,7 @@ Test(backup_format, manifest_unlocks_only_with_its_key_and_its_own_body) {
     cr_assert(found.verified_pack == 10 && backup_manifest_unlock(&found, &key, &arena));
     memcpy(out.data, unhex(MANIFEST_3).data, HEAD_SIZE);
     out.size -= sizeof(uint32_t);
-    backup_sum_append(&out, 0);
+    backup_checksum_append(&out, 0);
     found = manifest_of(keep(&out));
     cr_assert(!backup_manifest_unlock(&found, &key, &arena));
 }

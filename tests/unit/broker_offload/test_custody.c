@@ -6,7 +6,7 @@
 static struct offload_claim claim_of(json_t *record, unsigned run) {
     struct offload_claim claim = {.time_ms = 5};
     snprintf(claim.run, sizeof(claim.run), "%016x", run);
-    offload_custody_note_claim(record, "east-1", "a:2181,b:2181/pulsar", true, &claim);
+    offload_custody_record_claim(record, "east-1", "a:2181,b:2181/pulsar", true, &claim);
     return claim;
 }
 
@@ -51,12 +51,12 @@ Test(offload_custody, own_claims_stay_known_after_many_restarts) {
 
 Test(offload_custody, the_later_adoption_wins_although_its_clock_is_behind) {
     json_t *first = json_object(), *second = json_object();
-    offload_custody_note_adoption(first, "", 60000);
+    offload_custody_record_adoption(first, "", 60000);
     const struct offload_claim ahead = claim_of(first, 1);
     cr_assert(offload_claim_is_of_rival(second, &ahead));
-    offload_custody_note_rival(second, "east-1", &ahead, false, 1);
+    offload_custody_record_rival(second, "east-1", &ahead, false, 1);
     cr_expect_eq(offload_custody_judge(second, ""), OFFLOAD_CUSTODY_COPY);
-    offload_custody_note_adoption(second, "", 2);
+    offload_custody_record_adoption(second, "", 2);
     cr_expect_eq(offload_custody_judge(second, ""), OFFLOAD_CUSTODY_HELD);
     cr_expect_not(offload_claim_is_of_rival(second, &ahead));
     const struct offload_claim behind = claim_of(second, 2);
@@ -71,7 +71,7 @@ Test(offload_custody, only_metadata_servers_that_are_all_new_raise_a_doubt) {
     claim_of(record, 1);
     cr_expect_eq(offload_custody_judge(record, "b:2181,c:2181/pulsar"), OFFLOAD_CUSTODY_HELD);
     cr_expect_eq(offload_custody_judge(record, "a:2182,c:2181/pulsar"), OFFLOAD_CUSTODY_DOUBT);
-    offload_custody_note_adoption(record, "a:2182,c:2181/pulsar", 1);
+    offload_custody_record_adoption(record, "a:2182,c:2181/pulsar", 1);
     cr_expect_eq(offload_custody_judge(record, "c:2181"), OFFLOAD_CUSTODY_HELD);
     json_decref(record);
 }
@@ -81,12 +81,12 @@ Test(offload_custody, only_a_standalone_on_the_mount_of_its_last_proof_needs_no_
     static const char there[] = "directory-1" OFFLOAD_HOME_MOUNT "2";
     struct offload_claim claim = {.run = "00000000000000ab"};
     json_t *record = json_object();
-    offload_custody_note_claim(record, "east-1", here, true, &claim);
+    offload_custody_record_claim(record, "east-1", here, true, &claim);
     cr_expect_not(offload_custody_needs_proof(record, here));
     cr_expect_eq(offload_custody_judge(record, there), OFFLOAD_CUSTODY_HELD);
-    offload_custody_note_claim(record, "east-1", there, false, &claim);
+    offload_custody_record_claim(record, "east-1", there, false, &claim);
     cr_expect(offload_custody_needs_proof(record, there), "a snapshot that restarts");
-    offload_custody_note_claim(record, "east-1", "a:2181", true, &claim);
+    offload_custody_record_claim(record, "east-1", "a:2181", true, &claim);
     cr_expect(offload_custody_needs_proof(record, "a:2181"));
     cr_expect(offload_custody_needs_proof(record, here));
     json_decref(record);
@@ -98,7 +98,7 @@ Test(offload_custody, a_restored_cluster_is_a_copy_and_inherits_only_by_an_adopt
         offload_custody_of_restored(RT_BYTES(NULL, 0), RT_BYTES_LITERAL("id"), 1, &arena));
     cr_expect_eq(offload_custody_judge(record, "a"), OFFLOAD_CUSTODY_COPY);
     cr_expect_not(rt_json_has_text(json_object_get(record, "formers"), "id"));
-    offload_custody_note_adoption(record, "a", 2);
+    offload_custody_record_adoption(record, "a", 2);
     cr_expect(rt_json_has_text(json_object_get(record, "formers"), "id"));
     json_decref(record);
     rt_arena_fini(&arena);

@@ -95,7 +95,7 @@ Test(broker_offload_format, both_objects_have_the_bytes_of_pulsar) {
 
 Test(broker_offload_format, keys_have_pulsars_names) {
     struct offload_keys keys;
-    offload_keys_make(&keys, 0x0123456789ab4def, (int64_t)0x8edcba9876543210, 42);
+    offload_keys_build(&keys, 0x0123456789ab4def, (int64_t)0x8edcba9876543210, 42);
     cr_expect_str_eq(keys.data, "01234567-89ab-4def-8edc-ba9876543210-ledger-42");
     cr_expect_str_eq(keys.index, "01234567-89ab-4def-8edc-ba9876543210-ledger-42-index");
 }
@@ -190,7 +190,7 @@ Test(broker_offload_format, a_key_is_parsed_only_if_it_is_that_of_a_ledger) {
     int64_t msb = 0, lsb = 0, id = 0;
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
         cr_expect_not(offload_key_parse(others[i], &msb, &lsb, &id), "%s", others[i]);
-    offload_keys_make(&keys, -5, INT64_MIN + 1, 123456789012);
+    offload_keys_build(&keys, -5, INT64_MIN + 1, 123456789012);
     for (unsigned i = 0; i < 2; i++) {
         cr_expect(offload_key_parse(i ? keys.index : keys.data, &msb, &lsb, &id));
         cr_expect_eq(msb, -5);

@@ -18,7 +18,7 @@ Test(broker_registration, a_bundle_is_signed_as_pulsar_does) {
         "\"brokerServiceUrlTls\":\"pulsar+ssl://b.example:6651\",\"brokerHttpUrl\":null,"
         "\"brokerHttpsUrl\":null}}}";
     struct rt_buf record = {0};
-    broker_registration_sign(&here, &record);
+    broker_registration_print_owner(&here, &record);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&record), rt_bytes_of(wanted)), "%.*s", (int)record.size,
               (const char *)record.data);
     rt_buf_fini(&record);
@@ -31,7 +31,7 @@ static json_t *report_of(const struct broker_registration *registration) {
     const struct broker_load load = {"4.0", 1, 2, usage, bundles, &stats, 1, 0};
     struct rt_buf record = {0};
     json_t *value = NULL;
-    broker_registration_report(registration, &load, &record);
+    broker_registration_print_report(registration, &load, &record);
     cr_assert(!rt_json_parse(rt_buf_bytes(&record), &value, NULL));
     rt_buf_fini(&record);
     return value;
@@ -86,10 +86,10 @@ Test(broker_registration, both_registrations_have_the_addresses_of_other_protoco
     struct rt_arena arena = {0};
     struct broker_urls urls;
     registration.protocols = protocols;
-    broker_registration_report(&registration, &(struct broker_load){.version = "1", .usage = usage},
-                               &texts[0]);
-    broker_registration_look(&registration, "1", 0, &texts[1]);
-    broker_registration_sign(&registration, &texts[2]);
+    broker_registration_print_report(
+        &registration, &(struct broker_load){.version = "1", .usage = usage}, &texts[0]);
+    broker_registration_print_lookup(&registration, "1", 0, &texts[1]);
+    broker_registration_print_owner(&registration, &texts[2]);
     for (size_t i = 0; i < 3; i++)
         cr_assert(!rt_json_parse(rt_buf_bytes(&texts[i]), &records[i], NULL));
     for (size_t i = 0; i < 2; i++) {

@@ -167,7 +167,7 @@ static void move_carry_out(struct broker_load_move *move) {
     broker_load_moved(move, now_ns());
     model.moves++;
     if (model.now_s < model.brokers[to].refuses_until_s)
-        return broker_load_not_moved(move->bundle, move->from, move->to, now_ns());
+        return broker_load_move_failed(move->bundle, move->from, move->to, now_ns());
     report_later(bundle->owner);
     bundle_give(bundle, to);
 }

@@ -7,7 +7,7 @@
 static void take(const char *text) {
     json_t *record = json_loads(text, 0, NULL);
     cr_assert(record);
-    broker_load_averages_take(&cluster, BUNDLE, record, 1);
+    broker_load_averages_restore(&cluster, BUNDLE, record, 1);
     json_decref(record);
 }
 

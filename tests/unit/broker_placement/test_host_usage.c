@@ -57,13 +57,13 @@ Test(broker_host_usage, a_pod_without_a_cpu_limit_is_measured_against_its_reques
 Test(broker_host_usage, network_interfaces_are_found_with_and_without_a_space) {
     struct rt_bytes name;
     double in_bytes, out_bytes;
-    const char *at = broker_host_interface(network_text, &name, &in_bytes, &out_bytes);
+    const char *at = broker_host_interface_parse(network_text, &name, &in_bytes, &out_bytes);
     cr_expect(rt_bytes_equal(name, RT_BYTES_LITERAL("lo")));
-    at = broker_host_interface(at, &name, &in_bytes, &out_bytes);
+    at = broker_host_interface_parse(at, &name, &in_bytes, &out_bytes);
     cr_expect(rt_bytes_equal(name, RT_BYTES_LITERAL("eth0")));
     cr_expect_float_eq(in_bytes, 5000, 1e-9);
     cr_expect_float_eq(out_bytes, 7000, 1e-9);
-    cr_expect_null(broker_host_interface(at, &name, &in_bytes, &out_bytes));
+    cr_expect_null(broker_host_interface_parse(at, &name, &in_bytes, &out_bytes));
 }
 
 Test(broker_host_usage, usage_is_the_difference_of_two_samples) {

@@ -32,7 +32,7 @@ static void level(void) {
                                      .now_ns = 1,
                                      .arena = &arena};
     broker_load_plan_begin(&plan);
-    broker_load_level(&plan, &trend);
+    broker_load_level_plan(&plan, &trend);
 }
 
 static void end(void) {
@@ -79,7 +79,7 @@ Test(broker_load_levelling, a_failed_move_to_a_new_broker_ends_only_its_own_hold
     struct broker_load_move failed = {.bundle = moved.bundle->hh.next, .from = a, .to = b};
     broker_load_moved(&moved, 2 * second_ns);
     broker_load_moved(&failed, 2 * second_ns);
-    broker_load_not_moved(failed.bundle, a, b, 3 * second_ns);
+    broker_load_move_failed(failed.bundle, a, b, 3 * second_ns);
     moved.bundle->is_promised = false;  // b has reported it
     plan.now_ns = b->joined_ns + second_ns;
     broker_load_plan_begin(&plan);

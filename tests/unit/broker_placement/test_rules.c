@@ -12,7 +12,7 @@ static struct broker_load_rules rules;
 static void isolate(const char *text) {
     json_t *record = json_loads(text, 0, NULL);
     cr_assert(record);
-    broker_load_rules_isolate(&rules, &cluster, broker_isolation_open(record));
+    broker_load_rules_set_isolation(&rules, &cluster, broker_isolation_open(record));
     json_decref(record);
 }
 
@@ -74,7 +74,7 @@ Test(broker_load_rules, a_new_policy_cancels_promises_that_break_it) {
 }
 
 static void group(const char *bundle, const char *name) {
-    broker_load_space_group(broker_load_bundle_get(&cluster, bundle)->space, name);
+    broker_load_space_set_group(broker_load_bundle_get(&cluster, bundle)->space, name);
 }
 
 Test(broker_load_rules, namespaces_of_a_group_are_placed_apart) {
@@ -118,7 +118,7 @@ static const char *destination(const char *bundle) {
                                     .rules = &rules,
                                     .now_ns = 1,
                                     .arena = &arena};
-    broker_load_remember(&cluster, &broker_load_defaults);
+    broker_load_smooth_usage(&cluster, &broker_load_defaults);
     broker_load_plan_begin(&plan);
     broker_load_shed(&plan);
     for (size_t i = 0; i < plan.count; i++) {

@@ -16,7 +16,7 @@ static void shed(uint64_t now_ns) {
                                      .rules = &anywhere,
                                      .now_ns = now_ns,
                                      .arena = &arena};
-    broker_load_remember(&cluster, &broker_load_defaults);
+    broker_load_smooth_usage(&cluster, &broker_load_defaults);
     broker_load_plan_begin(&plan);
     broker_load_shed(&plan);
 }

@@ -223,7 +223,8 @@ Test(broker_load_spreading, only_the_brokers_of_an_isolation_policy_get_parts) {
         "\"parameters\":{\"min_limit\":\"1\",\"usage_threshold\":\"80\"}}}}",
         0, NULL);
     open_partitions(1, 1);
-    broker_load_rules_isolate(&model.rules, &model.views[0].cluster, broker_isolation_open(record));
+    broker_load_rules_set_isolation(&model.rules, &model.views[0].cluster,
+                                    broker_isolation_open(record));
     json_decref(record);
     peak();
     expect_spread(3);

@@ -139,7 +139,7 @@ Test(broker_policy_effects, each_policy_is_kept_as_given_and_takes_effect) {
         const struct row *row = row_of(path);
         struct rt_why why = {{0}};
         json_t *given = json_of(row->value);
-        json_t *kept = broker_value_shape_take(policy->value, given, &why);
+        json_t *kept = broker_value_shape_parse(policy->value, given, &why);
         cr_assert(kept && json_equal(given, kept), "%s: %s", path, why.text);
         if (policy->namespace.member) expect_effect(policy, row, kept, false);
         if (policy->topic.member) expect_effect(policy, row, kept, true);
@@ -152,7 +152,7 @@ Test(broker_policy_effects, an_unknown_storage_class_is_refused) {
     struct rt_why why = {{0}};
     json_t *given = json_of(row_of("persistence")->value);
     json_object_set_new(given, "managedLedgerStorageClassName", json_string("s3"));
-    cr_expect_null(broker_value_shape_take(&broker_value_persistence, given, &why));
+    cr_expect_null(broker_value_shape_parse(&broker_value_persistence, given, &why));
     json_decref(given);
 }
 

@@ -7,7 +7,7 @@ static void expect(const struct broker_value_shape *shape, const char *given, co
     struct rt_why why = {{0}};
     struct rt_buf text = {0};
     json_t *value = json_loads(given, JSON_DECODE_ANY, NULL);
-    json_t *result = broker_value_shape_take(shape, value, &why);
+    json_t *result = broker_value_shape_parse(shape, value, &why);
     if (result) rt_json_print(result, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     cr_expect_str_eq((const char *)text.data, taken, "%s: %s", given, why.text);

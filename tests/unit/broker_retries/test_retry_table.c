@@ -4,7 +4,7 @@
 #include "runtime/random.h"
 
 static void wait_until(struct retry_table *table, uint64_t ordinal, uint64_t due_ms) {
-    struct retry_item *item = retry_table_get(table, ordinal);
+    struct retry_item *item = retry_table_get_or_add(table, ordinal);
     item->due_ms = due_ms & RETRY_DUE_MAX_MS;
     retry_table_schedule(table, item);
 }

@@ -26,7 +26,7 @@ static bool splits(struct proto_pulsar_metadata outside, unsigned count, struct 
     if (!outside.producer_name.size) outside.producer_name = TEXT("p");
     struct rt_buf entry = test_entry_make(outside, count, rt_buf_bytes(plain));
     broker_split_batch_fini(&split);
-    bool is_split = broker_split_batch_make(&split, rt_buf_bytes(&entry), SIZE_MAX_BYTES);
+    bool is_split = broker_split_batch_build(&split, rt_buf_bytes(&entry), SIZE_MAX_BYTES);
     rt_buf_fini(&entry);
     rt_buf_fini(plain);
     return is_split;

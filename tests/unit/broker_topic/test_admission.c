@@ -87,7 +87,7 @@ static void stage_open(struct stage *stage) {
                                          .state = BROKER_TOPIC_READY,
                                          .name = {.local = RT_BYTES_LITERAL("t"), .partition = -1}};
     stage->context = (struct managed_context){.loop = stage->topic.loop};
-    stage->topic.log = managed_ledger_fleeting(&stage->context, "t");
+    stage->topic.log = managed_ledger_non_persistent(&stage->context, "t");
     broker_settings_init(&stage->topic.settings);
     broker_admission_init(&stage->topic);
 }

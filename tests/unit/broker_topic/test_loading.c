@@ -143,14 +143,14 @@ static void policies_arrive(struct rt_task *task) {
 
 static void log_opens(struct rt_task *task) {
     (void)task;
-    opening->ledger = managed_ledger_fleeting(&storage.context, "t/ns/persistent/x");
+    opening->ledger = managed_ledger_non_persistent(&storage.context, "t/ns/persistent/x");
     opened(opening, RT_OK);
 }
 
 static void policies_change(struct rt_task *task) {
     struct broker_name name = name_of_topic();
     (void)task;
-    broker_topics_overridden(&topics, &name);
+    broker_topics_reload_overrides(&topics, &name);
 }
 
 static void on_evicted(struct broker_bundle_closing *evicting) {

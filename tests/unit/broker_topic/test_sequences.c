@@ -10,12 +10,12 @@ static struct broker_sequence_ids one(int64_t first, int64_t last) {
 
 static bool sends(struct broker_dedup_producer *sender, int64_t first, int64_t last) {
     const struct broker_sequence_ids sequence_ids = one(first, last);
-    return broker_dedup_producer_sends(sender, &sequence_ids);
+    return broker_dedup_producer_admit(sender, &sequence_ids);
 }
 
 static void sent(struct broker_dedup_producer *sender, int64_t last, bool is_stored) {
     const struct broker_sequence_ids sequence_ids = one(last, last);
-    broker_dedup_producer_sent(sender, &sequence_ids, is_stored);
+    broker_dedup_producer_complete(sender, &sequence_ids, is_stored);
 }
 
 Test(broker_dedup_table, entry_with_a_known_sequence_id_is_a_duplicate) {
@@ -58,13 +58,13 @@ Test(broker_dedup_table, only_the_last_chunk_of_a_message_raises_the_sequence_id
         broker_dedup_producer_hold(&sequences, RT_BYTES_LITERAL("p"));
     struct broker_sequence_ids chunk = one(5, 5);
     chunk.is_partial = true;
-    cr_expect(broker_dedup_producer_sends(sender, &chunk) &&
-              broker_dedup_producer_sends(sender, &chunk));
-    broker_dedup_producer_sent(sender, &chunk, true);
-    broker_dedup_producer_sent(sender, &chunk, true);
+    cr_expect(broker_dedup_producer_admit(sender, &chunk) &&
+              broker_dedup_producer_admit(sender, &chunk));
+    broker_dedup_producer_complete(sender, &chunk, true);
+    broker_dedup_producer_complete(sender, &chunk, true);
     cr_expect(sender->stored == -1 && sends(sender, 5, 5));
     sent(sender, 5, true);
-    cr_expect(!broker_dedup_producer_sends(sender, &chunk));
+    cr_expect(!broker_dedup_producer_admit(sender, &chunk));
     broker_dedup_producer_drop(&sequences, sender, 1);
     broker_dedup_table_fini(&sequences);
 }
@@ -77,7 +77,7 @@ Test(broker_dedup_table, limit_forgets_the_oldest_producers_and_a_snapshot_resto
         char name = (char)('a' + i);
         struct broker_sequence_ids sequence_ids = one(i, i + 100);
         sequence_ids.producer = RT_BYTES(&name, 1);
-        broker_dedup_table_note(&sequences, &sequence_ids, (uint64_t)i);
+        broker_dedup_table_restore(&sequences, &sequence_ids, (uint64_t)i);
     }
     struct broker_dedup_producer *used =
         broker_dedup_producer_hold(&sequences, RT_BYTES_LITERAL("a"));
@@ -209,13 +209,13 @@ Test(broker_dedup_table, positions_of_a_replicator_are_compared_by_ledger_first)
     struct broker_sequence_ids ids = replicated();
     struct rt_arena arena = {0};
     size_t count;
-    cr_expect(broker_dedup_producer_sends(sender, &ids));
-    cr_expect(!broker_dedup_producer_sends(sender, &ids));
-    broker_dedup_producer_sent(sender, &ids, true);
+    cr_expect(broker_dedup_producer_admit(sender, &ids));
+    cr_expect(!broker_dedup_producer_admit(sender, &ids));
+    broker_dedup_producer_complete(sender, &ids, true);
     ids.ledger = 4;
     ids.last = 0;
-    cr_expect(broker_dedup_producer_sends(sender, &ids));
-    broker_dedup_producer_sent(sender, &ids, false);  // after a failure it may come again
+    cr_expect(broker_dedup_producer_admit(sender, &ids));
+    broker_dedup_producer_complete(sender, &ids, false);  // after a failure it may come again
     cr_expect(sender->sent_ledger == 3 && sender->sent == 9);
     const struct proto_ml_number *numbers = broker_dedup_table_save(&sequences, &arena, &count);
     cr_assert_eq(count, 4);  // Pulsar's two, and the dates

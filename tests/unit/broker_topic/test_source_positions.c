@@ -30,8 +30,8 @@ static struct broker_sequence_ids at(int64_t ledger, int64_t entry, uint64_t led
 }
 
 static bool stores(struct broker_sequence_ids ids) {
-    if (!broker_dedup_producer_sends(sender, &ids)) return false;
-    broker_dedup_producer_sent(sender, &ids, true);
+    if (!broker_dedup_producer_admit(sender, &ids)) return false;
+    broker_dedup_producer_complete(sender, &ids, true);
     return true;
 }
 
@@ -42,7 +42,7 @@ static void reload(size_t count_max) {
     const struct proto_ml_number *numbers = broker_dedup_table_save(&table, &arena, &count);
     end();
     broker_dedup_table_load(&table, numbers, count < count_max ? count : count_max, 1);
-    broker_dedup_table_date(&table, 5000);
+    broker_dedup_table_fill_dates(&table, 5000);
     begin();
     rt_arena_fini(&arena);
 }
@@ -82,17 +82,17 @@ Test(broker_source_positions, the_publish_time_of_a_stand_in_shows_no_new_log) {
 
 Test(broker_source_positions, a_replay_follows_the_source_to_its_new_log) {
     const struct broker_sequence_ids log[] = {at(9, 5, 100, 1), at(2, 0, 200, 1)};
-    for (size_t i = 0; i < 2; i++) broker_dedup_table_note(&table, &log[i], 1);
+    for (size_t i = 0; i < 2; i++) broker_dedup_table_restore(&table, &log[i], 1);
     cr_expect(!stores(at(2, 0, 200, 1)) && stores(at(2, 1, 200, 1)));
 }
 
 Test(broker_source_positions, the_first_entry_of_a_new_log_may_fail_and_come_again) {
     const struct broker_sequence_ids first = at(2, 0, 200, 1);
     cr_assert(stores(at(2, 0, 100, 1)) && stores(at(9, 5, 100, 1)));
-    cr_assert(broker_dedup_producer_sends(sender, &first));
-    broker_dedup_producer_sent(sender, &first, false);
-    cr_assert(broker_dedup_producer_sends(sender, &first));
-    broker_dedup_producer_recall(sender);
+    cr_assert(broker_dedup_producer_admit(sender, &first));
+    broker_dedup_producer_complete(sender, &first, false);
+    cr_assert(broker_dedup_producer_admit(sender, &first));
+    broker_dedup_producer_undo_admit(sender);
     cr_expect(stores(first));
 }
 
@@ -146,7 +146,7 @@ static struct broker_sequence_ids resuming(int64_t ledger, int64_t entry,
 
 Test(broker_source_positions, new_connections_are_no_loss_and_displace_none) {
     cr_assert(stores(at(4, 0, 100, 1)) && stores(resuming(5, 3, (struct proto_ml_position){4, 0})));
-    cr_expect(!broker_dedup_producer_is_owed(sender));
+    cr_expect(!broker_dedup_producer_lacks_messages(sender));
     cr_assert(stores(resuming(6, 3, (struct proto_ml_position){5, 5})));
     for (int64_t ledger = 7; ledger < 30; ledger++) {
         reload(SIZE_MAX);
@@ -155,28 +155,28 @@ Test(broker_source_positions, new_connections_are_no_loss_and_displace_none) {
     }
     cr_assert(!stores(resuming(5, 3, (struct proto_ml_position){29, 3})) &&
               stores(at(5, 4, 100, 1)));
-    cr_expect(broker_dedup_producer_is_owed(sender));
+    cr_expect(broker_dedup_producer_lacks_messages(sender));
     cr_assert(stores(at(5, 5, 100, 1)));
-    cr_expect(!broker_dedup_producer_is_owed(sender));
+    cr_expect(!broker_dedup_producer_lacks_messages(sender));
 }
 
 Test(broker_source_positions, a_marker_shows_a_loss_until_the_source_has_trimmed_it) {
     struct broker_sequence_ids marker = resuming(6, 0, (struct proto_ml_position){4, 9});
     marker.is_counted = false;
     cr_assert(stores(at(4, 0, 100, 1)) && stores(marker));
-    cr_expect(broker_dedup_producer_is_owed(sender));
+    cr_expect(broker_dedup_producer_lacks_messages(sender));
     cr_assert(stores(resuming(6, 1, (struct proto_ml_position){4, 9})));
-    cr_expect(broker_dedup_producer_is_owed(sender));
+    cr_expect(broker_dedup_producer_lacks_messages(sender));
     marker.history = (struct broker_source_history){true, {6, 1}, {6, -1}};
     cr_assert(stores(marker));
-    cr_expect(!broker_dedup_producer_is_owed(sender));
+    cr_expect(!broker_dedup_producer_lacks_messages(sender));
 }
 
 Test(broker_source_positions, a_gap_without_messages_ends_when_a_reset_goes_through_it) {
     cr_assert(stores(at(4, 0, 100, 1)) &&
               stores(resuming(4, 5, (struct proto_ml_position){4, 6})) && stores(at(4, 6, 100, 1)));
-    cr_expect(broker_dedup_producer_is_owed(sender));
+    cr_expect(broker_dedup_producer_lacks_messages(sender));
     cr_assert(!stores(resuming(4, 0, (struct proto_ml_position){4, 6})) &&
               !stores(at(4, 5, 100, 1)));
-    cr_expect(!broker_dedup_producer_is_owed(sender));
+    cr_expect(!broker_dedup_producer_lacks_messages(sender));
 }

@@ -90,13 +90,13 @@ static void both_set(struct rt_task *task) {
 
 static void all_read(struct rt_task *task) {
     (void)task;
-    policy_space_read(policies->spaces, RT_OK);
+    policy_space_read_done(policies->spaces, RT_OK);
 }
 
 // A topic that is being loaded waits for the policies, too, and its time is over.
 static void reading_failed(struct rt_task *task) {
     (void)task;
-    policy_space_read(policies->spaces, RT_ETIMEDOUT);
+    policy_space_read_done(policies->spaces, RT_ETIMEDOUT);
 }
 
 static void producer_opened(struct rt_task *task) {

@@ -118,7 +118,7 @@ static void topic_loads(struct rt_task *task) {
 
 static void all_read(struct rt_task *task) {
     (void)task;
-    policy_space_read(policies->spaces, RT_OK);
+    policy_space_read_done(policies->spaces, RT_OK);
 }
 
 static void reader_fails(struct rt_task *task) {

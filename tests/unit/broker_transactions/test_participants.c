@@ -40,7 +40,7 @@ static void on_done(struct txn_notice *notice) {
 static void tell(const char *topic) {
     struct txn_notice *notice = &world.notices[world.made];
     *notice = (struct txn_notice){.sequence = world.made++, .topic = topic, .done = on_done};
-    txn_participants_tell(world.participants, notice);
+    txn_participants_notify(world.participants, notice);
 }
 
 // Answers the requests to a topic that are under way now.
@@ -132,7 +132,7 @@ static void tell_one(void) {
 }
 
 static void check_trouble(void) {
-    cr_expect_str_eq(txn_notice_trouble(&world.notices[0]), "away");
+    cr_expect_str_eq(txn_notice_last_error(&world.notices[0]), "away");
     finish();
 }
 

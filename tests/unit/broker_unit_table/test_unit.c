@@ -73,17 +73,17 @@ Test(broker_unit, only_legal_transitions_are_accepted) {
             .state = (enum broker_unit_state)from, .version = 5, .to = "a:1", .from = "b:1"};
         for (unsigned to = 0; to < BROKER_UNIT_STATES; to++) {
             struct broker_unit next = next_of(&former, (enum broker_unit_state)to);
-            cr_expect_eq(broker_unit_follows(&former, &next), legal[from][to] == 'x', "%u to %u",
+            cr_expect_eq(broker_unit_may_follow(&former, &next), legal[from][to] == 'x', "%u to %u",
                          from, to);
             next.is_forced = true;
-            cr_expect(broker_unit_follows(&former, &next));
+            cr_expect(broker_unit_may_follow(&former, &next));
         }
-        cr_expect(broker_unit_follows(&former, NULL));
+        cr_expect(broker_unit_may_follow(&former, NULL));
     }
     for (unsigned to = 1; to < BROKER_UNIT_STATES; to++) {
         const struct broker_unit next = {
             .state = (enum broker_unit_state)to, .version = 7, .to = "a:1"};
-        cr_expect(broker_unit_follows(NULL, &next));
+        cr_expect(broker_unit_may_follow(NULL, &next));
     }
 }
 
@@ -92,7 +92,7 @@ Test(broker_unit, an_older_row_is_dropped_also_if_it_is_forced) {
     for (int64_t version = 4; version <= 5; version++) {
         const struct broker_unit next = {
             .state = BROKER_UNIT_OWNED, .version = version, .to = "b:1", .is_forced = true};
-        cr_expect(!broker_unit_follows(&former, &next));
+        cr_expect(!broker_unit_may_follow(&former, &next));
     }
 }
 
@@ -100,7 +100,7 @@ Test(broker_unit, an_older_row_is_dropped_also_if_it_is_forced) {
 Test(broker_unit, a_row_behind_a_gap_is_accepted) {
     const struct broker_unit former = {.state = BROKER_UNIT_OWNED, .version = 5, .to = "a:1"};
     const struct broker_unit next = {.state = BROKER_UNIT_OWNED, .version = 7, .to = "b:1"};
-    cr_expect(broker_unit_follows(&former, &next));
+    cr_expect(broker_unit_may_follow(&former, &next));
 }
 
 Test(broker_unit, a_transition_with_other_brokers_is_dropped) {
@@ -134,7 +134,7 @@ Test(broker_unit, a_transition_with_other_brokers_is_dropped) {
         struct broker_unit former = cases[i].former, next = cases[i].next;
         former.version = 1;
         next.version = 2;
-        cr_expect_eq(broker_unit_follows(&former, &next), cases[i].follows, "case %zu", i);
+        cr_expect_eq(broker_unit_may_follow(&former, &next), cases[i].follows, "case %zu", i);
     }
 }
 

@@ -29,7 +29,7 @@ static void take(struct broker_units *units, const char *name, const char *state
     if (state)
         snprintf(text, sizeof(text), "{\"state\":\"%s\",\"dstBroker\":\"a\",\"versionId\":%d}",
                  state, version);
-    broker_units_take(units, name, rt_bytes_of(text));
+    broker_units_apply(units, name, rt_bytes_of(text));
 }
 
 static void expect_told(const char *wanted) {
@@ -41,14 +41,14 @@ Test(broker_units, changes_are_told_when_all_was_read) {
     struct broker_units units;
     broker_units_init(&units, NULL);
     units.owner = &listener;
-    broker_units_begin(&units);
+    broker_units_reload_begin(&units);
     take(&units, "x", "Assigning", 1);
     take(&units, "x", "Owned", 2);
     take(&units, "y", "Owned", 7);
     take(&units, "y", NULL, 0);
     expect_told("");
     cr_expect(!units.is_known);
-    broker_units_end(&units);
+    broker_units_reload_end(&units);
     expect_told("x 2 2;known;");
     take(&units, "x", "Free", 3);   // not legal
     take(&units, "x", "Owned", 2);  // old
@@ -64,17 +64,17 @@ Test(broker_units, a_second_reading_tells_only_what_differs) {
     struct broker_units units;
     broker_units_init(&units, NULL);
     units.owner = &listener;
-    broker_units_begin(&units);
+    broker_units_reload_begin(&units);
     take(&units, "x", "Owned", 2);
     take(&units, "y", "Owned", 2);
-    broker_units_end(&units);
+    broker_units_reload_end(&units);
     told[0] = '\0';
-    broker_units_begin(&units);
+    broker_units_reload_begin(&units);
     take(&units, "x", "Assigning", 1);
     take(&units, "x", "Owned", 2);
     take(&units, "z", "Owned", 4);
     cr_expect_not_null(broker_units_find(&units, "y"));
-    broker_units_end(&units);
+    broker_units_reload_end(&units);
     expect_told("z 2 4;y 0 0;known;");
     broker_units_fini(&units);
 }

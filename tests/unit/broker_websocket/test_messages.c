@@ -73,9 +73,9 @@ Test(broker_websocket_messages, delivered_messages_are_found_once) {
     struct broker_message_id asked = {.ledger = 1, .entry = 2, .partition = 4, .batch_index = -1};
     websocket_delivered_add(&table, &id, 10);
     websocket_delivered_add(&table, &next, 20);
-    cr_assert(websocket_delivered_take(&table, &asked) && asked.source == 9);
-    cr_assert_not(websocket_delivered_take(&table, &asked));
-    cr_assert_not(websocket_delivered_take_first(&table, 19, &asked));
-    cr_assert(websocket_delivered_take_first(&table, 20, &asked) && asked.entry == 3);
+    cr_assert(websocket_delivered_remove(&table, &asked) && asked.source == 9);
+    cr_assert_not(websocket_delivered_remove(&table, &asked));
+    cr_assert_not(websocket_delivered_pop_expired(&table, 19, &asked));
+    cr_assert(websocket_delivered_pop_expired(&table, 20, &asked) && asked.entry == 3);
     cr_assert_null(table);
 }

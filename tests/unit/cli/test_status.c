@@ -103,8 +103,8 @@ Test(cli_status, a_server_that_only_some_brokers_reach_is_a_broken_link) {
                   strstr(text, "b3 is registered, but does not answer"),
               "%s", text);
     cr_expect(!strstr(text, "Broker b1") && !strstr(text, "Broker old"), "%s", text);
-    cr_expect_lt(health_view_faults(json_object_get(facts.views, "b1")),
-                 health_view_faults(json_object_get(facts.views, "b2")));
+    cr_expect_lt(health_view_fault_score(json_object_get(facts.views, "b1")),
+                 health_view_fault_score(json_object_get(facts.views, "b2")));
     rt_buf_fini(&out);
     health_facts_fini(&facts);
 }

@@ -42,7 +42,7 @@ Test(client_replicated_entry, a_replicated_entry_has_the_bytes_that_pulsar_sends
     struct rt_buf stored = from_hex(STORED), sent = from_hex(SENT);
     struct client_entry source = source_of(rt_buf_bytes(&stored));
     struct client_replicated_entry made;
-    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
+    cr_assert(!client_replicated_entry_build(&source, CLIENT_BY_SEQUENCE, &made));
     struct rt_buf bytes = whole(&made);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&bytes), rt_buf_bytes(&sent)));
     cr_assert_eq(made.sequence_id, 4);
@@ -56,7 +56,7 @@ Test(client_replicated_entry, markers_of_replicated_subscriptions_are_recognised
     struct rt_buf marker = from_hex(MARKER);
     struct client_entry source = source_of(rt_buf_bytes(&marker));
     struct client_replicated_entry made;
-    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
+    cr_assert(!client_replicated_entry_build(&source, CLIENT_BY_SEQUENCE, &made));
     cr_assert(made.is_marker && made.is_replication_marker);
     rt_buf_fini(&made.head);
     rt_buf_fini(&marker);
@@ -97,7 +97,7 @@ Test(client_replicated_entry, replication_changes_only_the_fields_that_belong_to
     struct proto_pulsar_metadata now;
     struct rt_arena arena = {0};
     source.schema_version = RT_BYTES_LITERAL("new");
-    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
+    cr_assert(!client_replicated_entry_build(&source, CLIENT_BY_SEQUENCE, &made));
     cr_assert(made.is_chunk && made.message_count == 6);
     struct rt_buf bytes = whole(&made);
     cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&bytes), &parts));
@@ -119,10 +119,11 @@ Test(client_replicated_entry, a_damaged_or_truncated_entry_is_not_replicated) {
         struct client_entry source = source_of(rt_buf_bytes(&stored));
         struct client_replicated_entry made;
         stored.data[i] ^= 1;
-        cr_assert(client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made), "byte %zu", i);
+        cr_assert(client_replicated_entry_build(&source, CLIENT_BY_SEQUENCE, &made), "byte %zu", i);
         stored.data[i] ^= 1;
         source.bytes.size = i;
-        cr_assert(client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made), "%zu bytes", i);
+        cr_assert(client_replicated_entry_build(&source, CLIENT_BY_SEQUENCE, &made), "%zu bytes",
+                  i);
     }
     rt_buf_fini(&stored);
 }
@@ -131,7 +132,7 @@ Test(client_replicated_entry, the_position_of_an_earlier_journey_is_replaced) {
     struct rt_buf sent = from_hex(SENT);
     struct client_entry source = source_of(rt_buf_bytes(&sent));
     struct client_replicated_entry made;
-    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
+    cr_assert(!client_replicated_entry_build(&source, CLIENT_BY_SEQUENCE, &made));
     struct rt_buf bytes = whole(&made);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&bytes), rt_buf_bytes(&sent)));
     rt_buf_fini(&bytes);
@@ -149,7 +150,7 @@ static void numbering_expect(enum client_copy_check check, const char *name, uin
     struct proto_pulsar_metadata sent;
     struct rt_arena arena = {0};
     source.ledger_ms = 77;
-    cr_assert(!client_replicated_entry_make(&source, check, &made));
+    cr_assert(!client_replicated_entry_build(&source, check, &made));
     struct rt_buf bytes = whole(&made);
     cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&bytes), &parts));
     cr_assert(!proto_pb_decode(&proto_pulsar_metadata_message, parts.metadata, &arena, &sent));

@@ -44,7 +44,7 @@ static void take(uint64_t holder) {
     int64_t wanted = (int64_t)rt_random_between(&dice, 1, 12), count = 0;
     struct broker_lease_appetite appetite = {wanted, 2, .is_exact = rt_random_below(&dice, 2)};
     struct rt_buf runs = {0}, batches = {0};
-    bool offers = lease_table_offers(&table), has_last = false;
+    bool offers = lease_table_may_lease(&table), has_last = false;
     lease_table_take(&table, &(struct lease_taking){holder, now_ns, &appetite, &runs, &batches});
     const struct broker_lease_run *items = (const void *)runs.data;
     for (size_t i = 0; i < runs.size / sizeof(*items); i++) {

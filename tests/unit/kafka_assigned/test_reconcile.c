@@ -31,7 +31,7 @@ static void plan(void) {
                                  sizes[t]);
     if (!roster.needs_plan) return;
     size_t count;
-    kafka_plan_make(&roster);
+    kafka_plan_build(&roster);
     const struct broker_record *records = kafka_plan_records(&roster, &count, &arena);
     for (size_t i = 0; i < count; i++) apply(&roster, records[i]);
 }

@@ -22,7 +22,7 @@ Test(kafka_endpoints, malformed_lists_are_refused) {
 
 Test(kafka_endpoints, a_name_without_a_protocol_is_not_taken_as_plain_text) {
     struct broker_endpoint endpoint = {.scheme = rt_bytes_of("OUT")};
-    cr_assert_eq(kafka_endpoint_secure(&endpoint, "OUTSIDE:SSL", NULL), RT_EINVAL);
-    cr_assert_eq(kafka_endpoint_secure(&endpoint, "OUTSIDE:SSL,OUT:SASL_SSL", NULL), RT_OK);
+    cr_assert_eq(kafka_endpoint_set_security(&endpoint, "OUTSIDE:SSL", NULL), RT_EINVAL);
+    cr_assert_eq(kafka_endpoint_set_security(&endpoint, "OUTSIDE:SSL,OUT:SASL_SSL", NULL), RT_OK);
     cr_assert(endpoint.has_sasl && endpoint.has_tls);
 }

@@ -123,7 +123,7 @@ Test(kafka_txn, members_count_once_up_to_their_limit) {
 // AFTER A RECOVERY
 
 Test(kafka_txn, a_retired_id_refuses_every_former_producer_and_gives_a_new_one_another_id) {
-    kafka_txn_retire(&state.record);
+    kafka_txn_retire_producer(&state.record);
     for (unsigned has_ended = 0; has_ended < 2; has_ended++) {
         for (int16_t epoch = 2; epoch < 6; epoch++) {
             const int16_t fenced = PROTO_KAFKA_PRODUCER_FENCED;
@@ -140,7 +140,7 @@ Test(kafka_txn, a_retired_id_refuses_every_former_producer_and_gives_a_new_one_a
 }
 
 Test(kafka_txn, a_retired_id_completes_a_commit_that_was_decided_before_the_cut) {
-    kafka_txn_retire(&state.record);
+    kafka_txn_retire_producer(&state.record);
     cr_assert_eq(RUN(CHECK, .producer = {7, 3}, .members = {names, 1}).effect, KAFKA_EFFECT_WAIT);
     cr_assert_eq(RUN(INIT, .producer = {-1, -1}).effect, KAFKA_EFFECT_WAIT);
     cr_assert_eq(RUN(OUTCOME, .txn = {1, 6}, .commits = true).effect, KAFKA_EFFECT_FINISH);

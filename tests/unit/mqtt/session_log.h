@@ -109,10 +109,10 @@ static inline bool log_replay(struct session_log *log, struct rt_bytes bytes) {
 // Replaces the log by the images of the present state.
 static inline struct rt_bytes log_images(struct session_log *log) {
     rt_buf_clear(&log->bytes);
-    mqtt_image_of_broadcast(&log->sessions);
+    mqtt_image_write_broadcast(&log->sessions);
     for (uint32_t slot = 0; slot < log->sessions.slot_count; slot++) {
         const struct mqtt_session *session = log->sessions.slots[slot];
-        if (session) mqtt_image_of_session(&log->sessions, session);
+        if (session) mqtt_image_write_session(&log->sessions, session);
     }
     return rt_buf_bytes(&log->bytes);
 }

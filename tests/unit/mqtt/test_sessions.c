@@ -8,12 +8,12 @@ static struct session_log stored;
 static struct mqtt_sessions *const sessions = &stored.sessions;
 
 static struct mqtt_session *create(const char *space, const char *client) {
-    return mqtt_record_create(sessions, mqtt_sessions_space(sessions, rt_bytes_of(space)),
+    return mqtt_record_create(sessions, mqtt_sessions_ensure_space(sessions, rt_bytes_of(space)),
                               rt_bytes_of(client));
 }
 
 static struct mqtt_session *find(const char *space, const char *client) {
-    return mqtt_sessions_find(sessions, mqtt_sessions_space(sessions, rt_bytes_of(space)),
+    return mqtt_sessions_find(sessions, mqtt_sessions_ensure_space(sessions, rt_bytes_of(space)),
                               rt_bytes_of(client));
 }
 
@@ -273,7 +273,7 @@ Test(mqtt_sessions, a_pass_between_other_records_rebuilds_the_state) {
         rt_buf_clear(&stored.bytes);
         for (uint32_t slot = 0, end = sessions->slot_count; slot < end; slot++) {
             for (uint32_t changes = below(30); changes; changes--) change_something();
-            if (sessions->slots[slot]) mqtt_image_of_session(sessions, sessions->slots[slot]);
+            if (sessions->slots[slot]) mqtt_image_write_session(sessions, sessions->slots[slot]);
         }
         change_something();
         cr_assert(log_replays_to_its_state(&stored), "pass %u", pass);

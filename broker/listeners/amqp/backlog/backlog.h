@@ -127,7 +127,7 @@ struct amqp_backlog_kind {
     void (*visit_deaths)(struct amqp_backlog *backlog, amqp_backlog_death_fn *visit, void *context);
     void (*note)(struct amqp_backlog *backlog, struct amqp_backlog_notes notes);
     void (*note_client)(struct amqp_backlog *backlog);  // an application uses the queue here
-    // Like broker_backlog_note_unused in broker/service/backlogs/backlog.h.
+    // Like broker_backlog_report_unused in broker/service/backlogs/backlog.h.
     bool (*note_unused)(struct amqp_backlog *backlog, bool is_unused, bool asks);
     // Called when a policy has changed the terms, which are borrowed during the call.
     void (*set_terms)(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms);

@@ -114,7 +114,7 @@ static void transfer_start(struct amqp_feed *self, const struct broker_message *
     amqp_message_drop(message);
 }
 
-static void trouble_log(struct amqp_feed *self, const char *why) {
+static void read_error_log(struct amqp_feed *self, const char *why) {
     if (!self->has_logged)
         rt_log_warn("amqp",
                     "a queue cannot read its x-pulsar-topic topic=%s subscription=%s why=%s",
@@ -147,9 +147,10 @@ static void message_move(struct amqp_feed *self, const struct broker_message *so
     const struct broker_message_id id = source->id;
     const struct transfer_key key = {id.ledger, id.entry, id.batch_index};
     struct transfer *known = NULL;
-    if (source->is_damaged) return trouble_log(self, "a message is damaged");
+    if (source->is_damaged) return read_error_log(self, "a message is damaged");
     if (source->is_too_large || source->payload.size > amqp_body_size_max(self->store->server))
-        return trouble_log(self, "a message above the limit of bodies stays in the subscription");
+        return read_error_log(self,
+                              "a message above the limit of bodies stays in the subscription");
     if (rt_bytes_starts_with(source->producer_name, rt_bytes_of(self->name)) &&
         !source->replicated_from.size)
         return broker_subscriber_ack(self->subscriber, &id, NULL);
@@ -175,7 +176,7 @@ static void subscriber_close(struct amqp_feed *self) {
 static void on_ended(struct broker_subscriber_owner *owner,
                      const struct broker_handle_result *result) {
     struct amqp_feed *self = rt_container_of(owner, struct amqp_feed, owner);
-    if (!self->is_stopped) trouble_log(self, result->why);
+    if (!self->is_stopped) read_error_log(self, result->why);
     subscriber_close(self);
 }
 
@@ -228,18 +229,18 @@ static void feed_free(struct amqp_feed *self) {
 
 // Returns whether another transfer may begin. The first always may, because only a transfer frees
 // the memory of what the subscriber has read ahead.
-static bool has_room(const struct amqp_feed *self) {
+static bool has_capacity(const struct amqp_feed *self) {
     return self->count < TRANSFERS_MAX && self->bytes < TRANSFER_BYTES_MAX &&
            (!self->bytes || !amqp_tenant_is_tight(self->tenant, AMQP_POOL_FLIGHT));
 }
 
-static void advance_run(struct rt_flush *flush) {
+static void feed_advance(struct rt_flush *flush) {
     struct amqp_feed *self = rt_container_of(flush, struct amqp_feed, advance);
     bool is_paused = rt_timer_is_armed(&self->pause);
     if (self->closed && !(self->count && is_paused)) return feed_free(self);
     if (self->is_stopped || is_paused) return;
     if (!self->subscriber) subscriber_open(self);
-    while (self->is_subscribed && has_room(self) && !rt_timer_is_armed(&self->pause)) {
+    while (self->is_subscribed && has_capacity(self) && !rt_timer_is_armed(&self->pause)) {
         const struct broker_message *message = broker_subscriber_pop(self->subscriber);
         if (!message) break;
         message_move(self, message);
@@ -277,7 +278,7 @@ struct amqp_feed *amqp_feed_open(const struct amqp_store *store, bool has_doubts
                            .may_repeat = has_doubts};
     amqp_store_feed_name(store, self->name);
     rt_list_init(&self->doubtful);
-    rt_flush_init(&self->advance, advance_run, "amqp.feed");
+    rt_flush_init(&self->advance, feed_advance, "amqp.feed");
     rt_timer_init(&self->pause, loop, on_pause_over, "amqp.feed");
     rt_timer_init(&self->start, loop, on_started, "amqp.feed");
     rt_timer_init(&self->doubt, loop, on_doubt_over, "amqp.feed");

@@ -70,9 +70,9 @@ static uint64_t delayed_release(struct memory_backlog *memory, uint64_t now_ms) 
 
 // APPENDS
 
-static bool room_is_left(const struct memory_backlog *memory, const struct kept_message *kept) {
+static bool has_memory_for(const struct memory_backlog *memory, const struct kept_message *kept) {
     return memory->footprint < (uint64_t)memory->server->settings->memory_queue_bytes_max &&
-           amqp_paging_has_room(memory, kept->footprint);
+           amqp_paging_has_memory(memory, kept->footprint);
 }
 
 static void arrival_accept(struct memory_backlog *memory, struct kept_message *kept,
@@ -118,7 +118,7 @@ static void arrivals_decide(struct memory_backlog *memory, uint64_t now_ms) {
             arrival_drop(memory, kept, RT_OK);
         else if (kept->is_probe)
             arrival_drop(memory, kept, RT_EREFUSED);
-        else if (room_is_left(memory, kept))
+        else if (has_memory_for(memory, kept))
             arrival_accept(memory, kept, now_ms);
         else
             break;
@@ -160,7 +160,7 @@ static void on_closed(struct rt_task *task) {
     rt_free(memory);
 }
 
-static void on_step(struct rt_task *task) {
+static void on_advance(struct rt_task *task) {
     struct memory_backlog *memory = rt_container_of(task, struct memory_backlog, step);
     struct rt_loop *loop = memory->server->loop;
     if (memory->is_closing) {  // Completions may have been deferred behind this step.
@@ -315,7 +315,7 @@ struct amqp_backlog *amqp_memory_backlog_open(const struct amqp_backlog_options 
     rt_list_init(&memory->arriving);
     for (size_t i = 0; i < level_count; i++) rt_list_init(&memory->levels[i].ready);
     amqp_paging_init(memory);
-    rt_task_init(&memory->step, on_step, "amqp.memory_backlog");
+    rt_task_init(&memory->step, on_advance, "amqp.memory_backlog");
     rt_timer_init(&memory->timer, options->server->loop, on_timer, "amqp.memory_backlog");
     memory_step_request(memory);
     return &memory->base;

@@ -102,7 +102,7 @@ void amqp_paging_init(struct memory_backlog *memory);
 // Fails the fetches. Only amqp_paging_free_message may follow.
 void amqp_paging_stop(struct memory_backlog *memory);
 // Returns whether the broker and the tenant have enough free memory for this message.
-bool amqp_paging_has_room(const struct memory_backlog *memory, size_t footprint);
+bool amqp_paging_has_memory(const struct memory_backlog *memory, size_t footprint);
 void amqp_paging_add(struct memory_backlog *memory, struct kept_message *kept);  // charges it
 void amqp_paging_free_message(struct memory_backlog *memory, struct kept_message *kept);
 // Called after appends, also after appends that wait. It may begin to write a page.

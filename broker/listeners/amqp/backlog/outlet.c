@@ -76,7 +76,7 @@ static void on_opened(struct broker_writer_owner *owner,
     outlet_wake(self);
 }
 
-static void on_room(struct broker_writer_owner *owner) {
+static void on_capacity(struct broker_writer_owner *owner) {
     outlet_wake(rt_container_of(owner, struct amqp_outlet, owner));
 }
 
@@ -121,7 +121,7 @@ static void outlet_free(struct amqp_outlet *self) {
     rt_free(self);
 }
 
-static void advance_run(struct rt_flush *flush) {
+static void outlet_advance(struct rt_flush *flush) {
     struct amqp_outlet *self = rt_container_of(flush, struct amqp_outlet, advance);
     struct export_item *item;
     while ((item = first_of(&self->waiting))) {
@@ -166,10 +166,10 @@ struct amqp_outlet *amqp_outlet_open(const struct amqp_store *store,
         .store = store,
         .appended = appended,
         .context = context,
-        .owner = {.opened = on_opened, .has_room = on_room, .ended = on_ended}};
+        .owner = {.opened = on_opened, .has_room = on_capacity, .ended = on_ended}};
     rt_list_init(&self->waiting);
     rt_list_init(&self->written);
-    rt_flush_init(&self->advance, advance_run, "amqp.outlet");
+    rt_flush_init(&self->advance, outlet_advance, "amqp.outlet");
     rt_timer_init(&self->timeout, store->server->loop, on_timeout, "amqp.outlet");
     return self;
 }

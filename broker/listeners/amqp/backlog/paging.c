@@ -117,16 +117,16 @@ static void unwritten_set(struct memory_backlog *memory, size_t bytes) {
     paging->unwritten_bytes = bytes;
 }
 
-static bool pool_has_room(const struct amqp_tenant *tenant, size_t divisor) {
+static bool pool_has_memory(const struct amqp_tenant *tenant, size_t divisor) {
     const struct rt_budget *pool = pool_of(tenant);
     return rt_share_admits(pool->limit_bytes / divisor, rt_budget_used(pool), tenant->queues.bytes,
                            0);
 }
 
-bool amqp_paging_has_room(const struct memory_backlog *memory, size_t footprint) {
+bool amqp_paging_has_memory(const struct memory_backlog *memory, size_t footprint) {
     const struct rt_budget *state = memory->tenant->budgets[AMQP_POOL_STATE];
     bool is_reply = !memory->footprint && footprint <= REPLY_BYTES;
-    return (is_reply || pool_has_room(memory->tenant, 1)) &&
+    return (is_reply || pool_has_memory(memory->tenant, 1)) &&
            (!rt_budget_is_tight(state) || rt_budget_admits(state, footprint));
 }
 
@@ -196,8 +196,8 @@ static void bodies_evict(struct memory_backlog *memory, struct rt_list *bodies) 
 
 // WHEN TO WRITE
 
-static bool tenant_is_short(const struct amqp_tenant *tenant) {
-    return rt_budget_is_scarce(tenant->budgets[AMQP_POOL_STATE]) || !pool_has_room(tenant, 2);
+static bool tenant_lacks_memory(const struct amqp_tenant *tenant) {
+    return rt_budget_is_scarce(tenant->budgets[AMQP_POOL_STATE]) || !pool_has_memory(tenant, 2);
 }
 
 static size_t unwritten_max(const struct amqp_tenant *tenant) {
@@ -210,11 +210,11 @@ static bool is_worth_writing(const struct amqp_tenant *tenant, size_t bytes) {
 
 // While the tenant is short of memory, asks its queues of at least the mean size to write pages,
 // even those that get no more messages.
-static void on_review(struct rt_timer *timer) {
+static void on_shortage_poll(struct rt_timer *timer) {
     struct amqp_tenant *tenant = rt_container_of(timer, struct amqp_tenant, queues.review);
     if (!is_worth_writing(tenant, tenant->queues.unwritten_bytes)) return;
     rt_timer_after(timer, SHORTAGE_POLL_MS * RT_NS_PER_MS);
-    if (!tenant_is_short(tenant)) return;
+    if (!tenant_lacks_memory(tenant)) return;
     rt_list_each (node, &tenant->queues.holders) {
         struct memory_paging *paging = rt_container_of(node, struct memory_paging, holder_link);
         if (paging->unwritten_bytes < tenant->queues.unwritten_bytes / tenant->queues.holder_count)
@@ -231,7 +231,7 @@ static bool should_write(const struct memory_backlog *memory) {
     if (bytes > unwritten_max(memory->tenant)) return true;
     bool is_due =
         paging->is_asked_to_write || memory->refusal_ns || is_worth_writing(memory->tenant, bytes);
-    return is_due && tenant_is_short(memory->tenant);
+    return is_due && tenant_lacks_memory(memory->tenant);
 }
 
 void amqp_paging_check(struct memory_backlog *memory) {
@@ -244,8 +244,8 @@ void amqp_paging_check(struct memory_backlog *memory) {
 
 // WRITING
 
-static void failure_note(struct memory_backlog *memory, struct rt_timer *pause, const char *verb,
-                         rt_err err) {
+static void failure_record(struct memory_backlog *memory, struct rt_timer *pause, const char *verb,
+                           rt_err err) {
     rt_timer_retry(pause, RT_RETRY_NORMAL);
     if (memory->paging.has_warned) return;
     memory->paging.has_warned = true;
@@ -276,7 +276,7 @@ static void on_written(void *context, struct broker_spill_page place, rt_err err
     struct memory_paging *paging = &memory->paging;
     if (err) {
         write_undo(memory);
-        failure_note(memory, &paging->write_pause, "write to", err);
+        failure_record(memory, &paging->write_pause, "write to", err);
     } else {
         bodies_evict(memory, &paging->written);
         paging->writing->place = place;
@@ -456,7 +456,7 @@ static void on_read(void *context, struct rt_slice bytes, rt_err err) {
     struct amqp_backlog_item *items = rt_alloc_zero(page->count, sizeof(*items));
     if (!err && !page_decode(memory, bytes, items, page->count)) err = RT_ECORRUPT;
     if (err)
-        failure_note(memory, &memory->paging.read_pause, "read from", err);
+        failure_record(memory, &memory->paging.read_pause, "read from", err);
     else
         page_serve(memory, page, items);
     for (uint32_t i = 0; i < page->count; i++) amqp_message_drop(items[i].message);
@@ -542,7 +542,7 @@ static void on_idle(struct rt_timer *timer) {
 
 // OPENING AND CLOSING
 
-static void advance_run(struct rt_flush *flush) {
+static void paging_advance(struct rt_flush *flush) {
     struct memory_backlog *memory =
         memory_of(rt_container_of(flush, struct memory_paging, advance));
     write_advance(memory);
@@ -562,13 +562,13 @@ void amqp_paging_init(struct memory_backlog *memory) {
     struct rt_loop *loop = memory->server->loop;
     if (!memory->tenant->queues.count++) {
         rt_list_init(&memory->tenant->queues.holders);
-        rt_timer_init(&memory->tenant->queues.review, loop, on_review, "amqp.memory_review");
+        rt_timer_init(&memory->tenant->queues.review, loop, on_shortage_poll, "amqp.memory_review");
     }
     rt_list_init(&paging->unwritten);
     rt_list_init(&paging->written);
     rt_list_init(&paging->loaded);
     rt_list_init(&paging->fetches);
-    rt_flush_init(&paging->advance, advance_run, "amqp.paging");
+    rt_flush_init(&paging->advance, paging_advance, "amqp.paging");
     paging->copy_wait.wake = &paging->advance;
     rt_timer_init(&paging->write_pause, loop, on_write_pause_over, "amqp.paging");
     rt_timer_init(&paging->read_pause, loop, on_read_pause_over, "amqp.paging");

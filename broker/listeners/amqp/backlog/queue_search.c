@@ -23,7 +23,7 @@ static void search_end(struct search *self, rt_err err) {
 
 // THE TOPIC'S OWN QUEUE marks the topic and subscribes when it opens.
 
-static void detaching_run(struct rt_task *task) {
+static void queue_detach(struct rt_task *task) {
     struct search *self = rt_container_of(task, struct search, detaching);
     self->server->queue_host->detach(self->attachment, false);
     search_end(self, self->request->is_of_queue ? RT_OK : RT_EAGAIN);
@@ -34,7 +34,7 @@ static void on_queue_event(void *context, const struct amqp_queue_event *event) 
     if (self->has_event) return;
     self->has_event = true;
     self->request->is_of_queue = event->kind == AMQP_EVENT_ATTACHED;
-    rt_task_init(&self->detaching, detaching_run, "amqp.queue_search");
+    rt_task_init(&self->detaching, queue_detach, "amqp.queue_search");
     rt_defer(self->server->loop, &self->detaching);
 }
 

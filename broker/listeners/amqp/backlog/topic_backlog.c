@@ -67,8 +67,8 @@ static struct broker_backlog_id id_unpack(struct amqp_message_id id) {
         .batch_size = (uint32_t)low_bits(low, PART_BITS)};
 }
 
-static struct amqp_backlog_item item_make(const struct amqp_store *store,
-                                          const struct broker_backlog_message *source) {
+static struct amqp_backlog_item item_convert(const struct amqp_store *store,
+                                             const struct broker_backlog_message *source) {
     const struct amqp_message *message =
         amqp_backlogs_convert(store->server, store->address.name, source);
     bool was_delayed = message->deliver_at_ms > message->published_ms;
@@ -86,7 +86,7 @@ static void head_drop(struct topic_backlog *self) {
     self->head.message = NULL;
 }
 
-static void head_release_run(struct rt_flush *flush) {
+static void on_head_release(struct rt_flush *flush) {
     head_drop(rt_container_of(flush, struct topic_backlog, head_release));
 }
 
@@ -129,7 +129,7 @@ static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) 
     if (self->head.message && id.high == self->head.id.high && id.low == self->head.id.low)
         return &self->head;
     head_drop(self);
-    self->head = item_make(&self->store, first);
+    self->head = item_convert(&self->store, first);
     rt_flush_later(self->store.server->loop, &self->head_release);
     return &self->head;
 }
@@ -168,7 +168,7 @@ static uint32_t topic_raise_failures(struct amqp_backlog *backlog, struct amqp_m
     return broker_backlog_raise_failures(inner_of(backlog), id_unpack(id), count);
 }
 
-static void topic_note_death(struct amqp_backlog *backlog, struct amqp_backlog_death death) {
+static void topic_record_death(struct amqp_backlog *backlog, struct amqp_backlog_death death) {
     broker_backlog_set_mark(inner_of(backlog), id_unpack(death.id),
                             (int64_t)death.size << MARK_REASON_BITS | death.reason);
 }
@@ -196,7 +196,7 @@ static void topic_visit_deaths(struct amqp_backlog *backlog, amqp_backlog_death_
     broker_backlog_visit_marks(inner_of(backlog), on_mark, &(struct death_visitor){visit, context});
 }
 
-static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes notes) {
+static void topic_set_notes(struct amqp_backlog *backlog, struct amqp_backlog_notes notes) {
     struct topic_backlog *self = self_of(backlog);
     self->notes = notes;
     broker_backlog_set_note(self->store.backlog,
@@ -205,17 +205,17 @@ static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes n
                                 (self->has_feed_doubts ? NOTE_FEED_HAS_DOUBTS : 0));
 }
 
-static void topic_note_client(struct amqp_backlog *backlog) {
-    broker_backlog_note_client(inner_of(backlog));
+static void topic_record_client(struct amqp_backlog *backlog) {
+    broker_backlog_mark_has_clients(inner_of(backlog));
 }
 
-static bool topic_note_unused(struct amqp_backlog *backlog, bool is_unused, bool asks) {
-    return broker_backlog_note_unused(inner_of(backlog), is_unused, asks);
+static bool topic_record_unused(struct amqp_backlog *backlog, bool is_unused, bool asks) {
+    return broker_backlog_report_unused(inner_of(backlog), is_unused, asks);
 }
 
 static void topic_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
-    broker_backlog_need(inner_of(backlog), terms->bytes_max != AMQP_NO_LIMIT,
-                        terms->length_max != AMQP_NO_LIMIT);
+    broker_backlog_set_needs(inner_of(backlog), terms->bytes_max != AMQP_NO_LIMIT,
+                             terms->length_max != AMQP_NO_LIMIT);
 }
 
 // STREAMS. A stream's messages are read by replays, and are never taken.
@@ -231,7 +231,7 @@ static struct broker_stream_limits limits_of(const struct amqp_queue_terms *term
 }
 
 static void stream_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
-    broker_backlog_limit(inner_of(backlog), limits_of(terms));
+    broker_backlog_set_limits(inner_of(backlog), limits_of(terms));
 }
 
 static bool stream_claim(struct amqp_backlog *backlog, struct amqp_message_id id) {
@@ -245,7 +245,7 @@ static bool stream_claim(struct amqp_backlog *backlog, struct amqp_message_id id
 static void on_operation_done(struct broker_backlog_op *inner, rt_err err) {
     struct operation *operation = rt_container_of(inner, struct operation, inner);
     struct amqp_backlog_item item = {0};
-    if (!err && inner->message) item = item_make(&operation->backlog->store, inner->message);
+    if (!err && inner->message) item = item_convert(&operation->backlog->store, inner->message);
     operation->outer->item = item.message ? &item : NULL;
     operation->outer->purged = inner->purged;
     operation->outer->done(operation->outer, err);
@@ -285,8 +285,8 @@ static void topic_purge(struct amqp_backlog *backlog, struct amqp_backlog_op *op
     broker_backlog_purge(inner_of(backlog), operation_new(backlog, op));
 }
 
-static void topic_note_end(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
-    broker_backlog_note_end(inner_of(backlog), operation_new(backlog, op));
+static void topic_record_end(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
+    broker_backlog_store_end(inner_of(backlog), operation_new(backlog, op));
 }
 
 // CLOSING
@@ -302,7 +302,7 @@ static void on_removed(void *context, rt_err err) {
     rt_free(self);
 }
 
-static void closing_step(struct rt_task *task) {
+static void close_continue(struct rt_task *task) {
     struct topic_backlog *self = rt_container_of(task, struct topic_backlog, closing);
     if (self->outlet) {
         amqp_outlet_close(self->outlet, task);
@@ -320,8 +320,8 @@ static void closing_step(struct rt_task *task) {
 static void on_closed(void *context) {
     struct topic_backlog *self = context;
     self->store.backlog = NULL;
-    rt_task_init(&self->closing, closing_step, "amqp.backlog_close");
-    closing_step(&self->closing);
+    rt_task_init(&self->closing, close_continue, "amqp.backlog_close");
+    close_continue(&self->closing);
 }
 
 static void topic_close(struct amqp_backlog *backlog, bool deletes) {
@@ -356,7 +356,7 @@ static void on_lost(void *context, rt_err err) {
 static void on_feed_doubted(void *context, bool has_doubts) {
     struct topic_backlog *self = context;
     self->has_feed_doubts = has_doubts;
-    topic_note(&self->base, self->notes);
+    topic_set_notes(&self->base, self->notes);
 }
 
 // OPENING
@@ -426,23 +426,23 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .ack = topic_ack,
                                                     .park = topic_park,
                                                     .raise_failures = topic_raise_failures,
-                                                    .note_death = topic_note_death,
+                                                    .note_death = topic_record_death,
                                                     .keep_deaths = topic_keep_deaths,
                                                     .visit_deaths = topic_visit_deaths,
-                                                    .note = topic_note,
-                                                    .note_client = topic_note_client,
-                                                    .note_unused = topic_note_unused,
+                                                    .note = topic_set_notes,
+                                                    .note_client = topic_record_client,
+                                                    .note_unused = topic_record_unused,
                                                     .set_terms = topic_set_terms,
                                                     .flush = topic_flush,
                                                     .purge = topic_purge,
-                                                    .note_end = topic_note_end,
+                                                    .note_end = topic_record_end,
                                                     .close = topic_close};
 
 static const struct amqp_backlog_kind stream_kind = {.append = topic_append,
                                                      .counts = topic_counts,
                                                      .claim = stream_claim,
                                                      .set_terms = stream_set_terms,
-                                                     .note_end = topic_note_end,
+                                                     .note_end = topic_record_end,
                                                      .close = topic_close};
 
 static void names_copy(struct amqp_store *store, struct rt_buf *memory) {
@@ -470,7 +470,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
                                    .events = options->events,
                                    .context = options->context};
     names_copy(&self->store, &self->names);
-    rt_flush_init(&self->head_release, head_release_run, "amqp.backlog_head");
+    rt_flush_init(&self->head_release, on_head_release, "amqp.backlog_head");
     const struct broker_stream_limits limits = limits_of(terms);
     const struct broker_backlog_options inner = {.stream = terms->is_stream ? &limits : NULL,
                                                  .topic = self->store.topic,

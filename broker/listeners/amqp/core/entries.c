@@ -99,13 +99,13 @@ static bool is_text(struct rt_bytes bytes) {
 }
 
 // Moves the content of `text` into the arena.
-static struct rt_bytes text_take(struct amqp_converter *converter) {
+static struct rt_bytes text_move_to_arena(struct amqp_converter *converter) {
     const struct rt_bytes text = rt_arena_copy(&converter->arena, rt_buf_bytes(&converter->text));
     rt_buf_clear(&converter->text);
     return text;
 }
 
-static void headers_show(struct amqp_converter *converter, struct rt_bytes headers) {
+static void headers_expose(struct amqp_converter *converter, struct rt_bytes headers) {
     struct rt_reader r = rt_reader_over(headers);
     struct proto_amqp_value value;
     struct rt_bytes name;
@@ -115,24 +115,24 @@ static void headers_show(struct amqp_converter *converter, struct rt_bytes heade
         if (value.kind != PROTO_AMQP_STRING) {
             if (value.kind != PROTO_AMQP_VOID && !proto_amqp_value_print(&converter->text, &value))
                 continue;
-            text = text_take(converter);
+            text = text_move_to_arena(converter);
         }
         if (name.size + text.size > room || is_reserved(name) || !is_text(name)) continue;
         room -= name.size + text.size;
         if (!is_text(text)) {
             rt_buf_append(&converter->text, name);
             rt_buf_append(&converter->text, RT_BYTES_LITERAL(BROKER_BASE64_SUFFIX));
-            name = text_take(converter);
+            name = text_move_to_arena(converter);
             if (is_reserved(name)) continue;
             rt_base64_encode(text, false, &converter->text);
-            text = text_take(converter);
+            text = text_move_to_arena(converter);
         }
         property_add(converter, name, text);
     }
 }
 
-static void properties_show(struct amqp_converter *converter, const struct amqp_message *message,
-                            struct broker_message *out) {
+static void properties_expose(struct amqp_converter *converter, const struct amqp_message *message,
+                              struct broker_message *out) {
     struct proto_amqp_properties properties;
     proto_amqp_properties_read(message->properties, &properties);
     if (properties.timestamp <= TIMESTAMP_MAX) out->event_time_ms = properties.timestamp * 1000;
@@ -142,7 +142,7 @@ static void properties_show(struct amqp_converter *converter, const struct amqp_
         const struct rt_bytes value = *member_of(&properties, &shared_properties[i]);
         if (value.size && is_text(value)) property_add(converter, shared_properties[i].name, value);
     }
-    headers_show(converter, message->headers);
+    headers_expose(converter, message->headers);
 }
 
 void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_message *message,
@@ -156,9 +156,9 @@ void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_
                                    .is_single = true};
     if (out->key_is_base64) {
         rt_base64_encode(message->routing_key, false, &converter->text);
-        out->key = text_take(converter);
+        out->key = text_move_to_arena(converter);
     }
-    properties_show(converter, message, out);
+    properties_expose(converter, message, out);
 
     rt_buf_reserve(&converter->header, amqp_envelope_size(message));
     struct rt_writer w = rt_writer_over(converter->header.data, converter->header.capacity);

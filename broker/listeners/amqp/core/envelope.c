@@ -7,27 +7,28 @@
 
 enum { FIXED_SIZE = 3 };  // the version and the lengths of exchange and routing key
 
-static size_t part_size(struct rt_bytes part) {
+static size_t sized_field_size(struct rt_bytes part) {
     return proto_pb_varint_size(part.size) + part.size;
 }
 
-static void part_write(struct rt_writer *w, struct rt_bytes part) {
+static void sized_field_write(struct rt_writer *w, struct rt_bytes part) {
     rt_write_varint(w, part.size);
     rt_write_bytes(w, part);
 }
 
 size_t amqp_envelope_size(const struct amqp_message *message) {
     return FIXED_SIZE + message->exchange.size + message->routing_key.size +
-           part_size(message->properties) + part_size(message->bcc) + part_size(message->deaths);
+           sized_field_size(message->properties) + sized_field_size(message->bcc) +
+           sized_field_size(message->deaths);
 }
 
 void amqp_envelope_write(struct rt_writer *w, const struct amqp_message *message) {
     rt_write_u8(w, BROKER_ENVELOPE_VERSION);
     proto_amqp_write_short(w, message->exchange);
     proto_amqp_write_short(w, message->routing_key);
-    part_write(w, message->properties);
-    part_write(w, message->bcc);
-    part_write(w, message->deaths);
+    sized_field_write(w, message->properties);
+    sized_field_write(w, message->bcc);
+    sized_field_write(w, message->deaths);
 }
 
 void amqp_envelope_read(struct rt_reader *r, struct amqp_message *draft) {

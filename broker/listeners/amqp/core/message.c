@@ -80,7 +80,7 @@ static size_t size_without_body(const struct amqp_message *message) {
            message->properties.size + message->bcc.size + message->deaths.size;
 }
 
-static struct rt_bytes bytes_keep(uint8_t **at, struct rt_bytes bytes) {
+static struct rt_bytes bytes_copy(uint8_t **at, struct rt_bytes bytes) {
     if (bytes.size) memcpy(*at, bytes.data, bytes.size);
     *at += bytes.size;
     return RT_BYTES(*at - bytes.size, bytes.size);
@@ -98,13 +98,13 @@ const struct amqp_message *amqp_message_new(struct rt_slab_pool *pool,
     struct amqp_message *message = (void *)slab->data;
     uint8_t *at = slab->data + sizeof(*message);
 
-    message->exchange = bytes_keep(&at, draft->exchange);
-    message->routing_key = bytes_keep(&at, draft->routing_key);
-    message->properties = bytes_keep(&at, properties);
-    message->bcc = bytes_keep(&at, draft->bcc);
-    message->deaths = bytes_keep(&at, draft->deaths);
+    message->exchange = bytes_copy(&at, draft->exchange);
+    message->routing_key = bytes_copy(&at, draft->routing_key);
+    message->properties = bytes_copy(&at, properties);
+    message->bcc = bytes_copy(&at, draft->bcc);
+    message->deaths = bytes_copy(&at, draft->deaths);
     if (copies_body) {
-        const struct rt_bytes body = bytes_keep(&at, rt_slice_bytes(draft->body));
+        const struct rt_bytes body = bytes_copy(&at, rt_slice_bytes(draft->body));
         message->body = (struct rt_slice){slab, body.data, body.size};
     } else {
         message->body = rt_slice_hold(draft->body);
@@ -178,9 +178,9 @@ static void properties_encode_without_bcc(struct rt_buf *out,
     rt_buf_fini(&headers);
 }
 
-const struct amqp_message *amqp_message_publish(struct rt_slab_pool *pool,
-                                                const struct amqp_publication *publication,
-                                                struct proto_amqp_error *error) {
+const struct amqp_message *amqp_message_from_publish(struct rt_slab_pool *pool,
+                                                     const struct amqp_publication *publication,
+                                                     struct proto_amqp_error *error) {
     const struct proto_amqp_properties *properties = publication->properties;
     struct amqp_message draft = {.exchange = publication->exchange,
                                  .routing_key = publication->routing_key,

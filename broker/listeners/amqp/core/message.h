@@ -41,9 +41,9 @@ struct amqp_publication {
 };
 
 // Returns NULL and sets `error` if the expiration, CC or BCC is not valid.
-const struct amqp_message *amqp_message_publish(struct rt_slab_pool *pool,
-                                                const struct amqp_publication *publication,
-                                                struct proto_amqp_error *error);
+const struct amqp_message *amqp_message_from_publish(struct rt_slab_pool *pool,
+                                                     const struct amqp_publication *publication,
+                                                     struct proto_amqp_error *error);
 // Makes a message from the members of `draft` that are not derived. The draft may be a changed copy
 // of a message's struct. The body is treated as above, and empty `properties` mean none.
 const struct amqp_message *amqp_message_new(struct rt_slab_pool *pool,

@@ -20,7 +20,7 @@ static bool is_word_byte(uint8_t c) {
 }
 
 // Whether the text can be the name of a tenant, or of a namespace within one.
-static bool is_part(struct rt_bytes text) {
+static bool is_name_component(struct rt_bytes text) {
     for (size_t i = 0; i < text.size; i++) {
         if (!is_word_byte(text.data[i]) && text.data[i] != '.' && text.data[i] != '=') return false;
     }
@@ -28,7 +28,7 @@ static bool is_part(struct rt_bytes text) {
 }
 
 bool amqp_namespace_is_valid(struct rt_bytes space) {
-    return is_part(proto_text_take(&space, '/')) && is_part(space);
+    return is_name_component(proto_text_take(&space, '/')) && is_name_component(space);
 }
 
 static bool alias_next(const char **list, struct rt_bytes *vhost, struct rt_bytes *space) {
@@ -40,7 +40,7 @@ static bool alias_next(const char **list, struct rt_bytes *vhost, struct rt_byte
 
 rt_err amqp_vhost_settings_check(const struct amqp_settings *settings, struct rt_why *why) {
     struct rt_bytes vhost, space;
-    if (!is_part(rt_bytes_of(settings->tenant)))
+    if (!is_name_component(rt_bytes_of(settings->tenant)))
         return rt_why_set(why, RT_EINVAL, "amqpTenant: \"%s\" is not the name of a tenant",
                           settings->tenant);
     for (const char *list = settings->vhosts; alias_next(&list, &vhost, &space);) {
@@ -62,7 +62,7 @@ bool amqp_vhost_namespace(const struct amqp_settings *settings, struct rt_bytes 
         break;
     }
     if (rt_bytes_equal(vhost, RT_BYTES_LITERAL("/"))) vhost = RT_BYTES_LITERAL("default");
-    bool is_whole = amqp_namespace_is_valid(vhost), is_plain = is_whole || is_part(vhost);
+    bool is_whole = amqp_namespace_is_valid(vhost), is_plain = is_whole || is_name_component(vhost);
     if (!is_whole) rt_buf_print(space, "%s/", settings->tenant);
     for (size_t i = 0; i < vhost.size; i++) {
         if (is_plain || is_word_byte(vhost.data[i]))
@@ -86,8 +86,8 @@ static void unescape(struct rt_bytes text, uint8_t sign, struct rt_buf *out) {
     }
 }
 
-static bool leads_to(const struct amqp_settings *settings, struct rt_bytes vhost,
-                     struct rt_bytes space) {
+static bool vhost_maps_to(const struct amqp_settings *settings, struct rt_bytes vhost,
+                          struct rt_bytes space) {
     struct rt_buf found = {0};
     bool is_equal = amqp_vhost_namespace(settings, vhost, &found) &&
                     rt_bytes_equal(rt_buf_bytes(&found), space);
@@ -102,12 +102,12 @@ void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes 
     for (const char *list = settings->vhosts; alias_next(&list, &alias, &target);) {
         if (rt_bytes_equal(target, space)) return rt_buf_append(vhost, alias);
     }
-    if (leads_to(settings, RT_BYTES_LITERAL("/"), space))
+    if (vhost_maps_to(settings, RT_BYTES_LITERAL("/"), space))
         return rt_buf_append(vhost, RT_BYTES_LITERAL("/"));
     proto_text_take(&local, '/');
     unescape(local, '=', &plain);
     local = rt_buf_bytes(&plain);
-    rt_buf_append(vhost, leads_to(settings, local, space) ? local : space);
+    rt_buf_append(vhost, vhost_maps_to(settings, local, space) ? local : space);
     rt_buf_fini(&plain);
 }
 
@@ -115,7 +115,7 @@ void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes 
 
 // Returns the size of the first character of `rest` if a topic's name may have it unescaped, and
 // otherwise 0.
-static size_t harmless_size(struct rt_bytes rest) {
+static size_t unescaped_size(struct rt_bytes rest) {
     uint8_t c = rest.data[0];
     if (c <= ' ' || c == DELETE_CODE || c == '/' || c == '%') return 0;
     if (rt_bytes_starts_with(rest, RT_BYTES_LITERAL("-partition-"))) return 0;
@@ -126,7 +126,7 @@ static size_t harmless_size(struct rt_bytes rest) {
 void amqp_queue_topic(struct rt_bytes space, struct rt_bytes queue, struct rt_buf *topic) {
     rt_buf_print(topic, "persistent://%.*s/" BROKER_QUEUE_NAME_PREFIX, AMQP_TEXT(space));
     while (queue.size) {
-        size_t size = harmless_size(queue);
+        size_t size = unescaped_size(queue);
         if (size)
             rt_buf_append(topic, RT_BYTES(queue.data, size));
         else

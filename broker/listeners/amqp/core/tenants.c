@@ -14,26 +14,26 @@ enum {
 
 // CHARGES
 
-static void pool_settle(struct amqp_tenant *tenant, enum amqp_pool pool) {
+static void pool_charge_sync(struct amqp_tenant *tenant, enum amqp_pool pool) {
     rt_charge_set(&tenant->charges[pool], tenant->budgets[pool], tenant->bytes[pool]);
 }
 
-static void pool_note(struct amqp_tenant *tenant, enum amqp_pool pool) {
+static void pool_drift_check(struct amqp_tenant *tenant, enum amqp_pool pool) {
     const size_t bytes = tenant->bytes[pool], charged = tenant->charges[pool].bytes;
     if (bytes > charged + DRIFT_BYTES_MAX || charged > bytes + DRIFT_BYTES_MAX)
-        pool_settle(tenant, pool);
+        pool_charge_sync(tenant, pool);
     if (!tenant->settle.queued) rt_flush_later(tenant->server->loop, &tenant->settle);
 }
 
 void amqp_tenant_charge(struct amqp_tenant *tenant, enum amqp_pool pool, size_t size) {
     tenant->bytes[pool] += size;
-    pool_note(tenant, pool);
+    pool_drift_check(tenant, pool);
 }
 
 void amqp_tenant_release(struct amqp_tenant *tenant, enum amqp_pool pool, size_t size) {
     assert(tenant->bytes[pool] >= size);
     tenant->bytes[pool] -= size;
-    pool_note(tenant, pool);
+    pool_drift_check(tenant, pool);
 }
 
 void amqp_tenant_recharge(struct amqp_tenant *tenant, enum amqp_pool pool, size_t *charged,
@@ -46,7 +46,7 @@ void amqp_tenant_recharge(struct amqp_tenant *tenant, enum amqp_pool pool, size_
 
 // COPIES
 
-static bool worker_has_room(const struct amqp_tenant *tenant, size_t bytes) {
+static bool worker_has_capacity(const struct amqp_tenant *tenant, size_t bytes) {
     if (bytes < WORKER_BYTES_MIN) return true;
     const struct rt_budget *flight = tenant->budgets[AMQP_POOL_FLIGHT];
     return bytes < rt_budget_room(flight) / WORKER_DIVISOR / tenant->server->service->count &&
@@ -57,7 +57,7 @@ static bool worker_has_room(const struct amqp_tenant *tenant, size_t bytes) {
 // any other one waits.
 static void worker_wake(struct amqp_tenant *tenant, struct amqp_copy_worker *worker) {
     for (size_t bytes = worker->bytes; !rt_list_is_empty(&worker->waits);) {
-        if (!worker_has_room(tenant, bytes))
+        if (!worker_has_capacity(tenant, bytes))
             return rt_timer_after(&tenant->recheck, ROOM_POLL_MS * RT_NS_PER_MS);
         struct amqp_copy_wait *wait =
             rt_container_of(rt_list_pop_front(&worker->waits), struct amqp_copy_wait, link);
@@ -76,7 +76,7 @@ bool amqp_copy_begin(struct amqp_tenant *tenant, struct amqp_copy_wait *wait, si
     struct amqp_copy_worker *worker = &tenant->workers[size > AMQP_LARGE_BYTES];
     assert(size);
     if (wait->size) return false;
-    if (!worker_has_room(tenant, worker->bytes)) {
+    if (!worker_has_capacity(tenant, worker->bytes)) {
         wait->size = size;
         rt_list_push_back(&worker->waits, &wait->link);
         rt_flush_later(tenant->server->loop, &tenant->settle);
@@ -94,16 +94,16 @@ void amqp_copy_end(struct amqp_tenant *tenant, size_t size) {
 
 // THE TENANTS OF A LOOP
 
-static void settle_run(struct rt_flush *flush) {
+static void charges_sync(struct rt_flush *flush) {
     struct amqp_tenant *tenant = rt_container_of(flush, struct amqp_tenant, settle);
-    pool_settle(tenant, AMQP_POOL_FLIGHT);
-    pool_settle(tenant, AMQP_POOL_STATE);
+    pool_charge_sync(tenant, AMQP_POOL_FLIGHT);
+    pool_charge_sync(tenant, AMQP_POOL_STATE);
     worker_wake(tenant, &tenant->workers[0]);
     worker_wake(tenant, &tenant->workers[1]);
 }
 
 static void on_recheck(struct rt_timer *timer) {
-    settle_run(&rt_container_of(timer, struct amqp_tenant, recheck)->settle);
+    charges_sync(&rt_container_of(timer, struct amqp_tenant, recheck)->settle);
 }
 
 static struct amqp_tenant *tenant_new(struct amqp_server *server, struct rt_bytes name) {
@@ -114,7 +114,7 @@ static struct amqp_tenant *tenant_new(struct amqp_server *server, struct rt_byte
     tenant->budgets[AMQP_POOL_STATE] = rt_state_budget(server->loop, tenant->account);
     rt_list_init(&tenant->workers[0].waits);
     rt_list_init(&tenant->workers[1].waits);
-    rt_flush_init(&tenant->settle, settle_run, "amqp.tenant");
+    rt_flush_init(&tenant->settle, charges_sync, "amqp.tenant");
     rt_timer_init(&tenant->recheck, server->loop, on_recheck, "amqp.tenant");
     HASH_ADD_KEYPTR(hh, server->tenants, rt_account_name(tenant->account), name.size, tenant);
     return tenant;

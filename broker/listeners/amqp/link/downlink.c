@@ -84,7 +84,7 @@ static void downlink_end(struct amqp_links *links, struct amqp_downlink *downlin
     rt_free(downlink);
 }
 
-static bool piece_receive(struct broker_stream_server *stream, struct rt_bytes piece) {
+static bool fragment_receive(struct broker_stream_server *stream, struct rt_bytes piece) {
     struct amqp_downlink *downlink = downlink_of(stream);
     struct rt_slab_pool *pool = rt_loop_slabs(downlink->links->server->loop);
     struct amqp_packets packets = {0};
@@ -114,9 +114,9 @@ static void downlink_fail(struct broker_stream_server *stream, bool is_silent) {
 }
 
 // The first SEND opens a stream. Returns NULL if the call has none.
-static struct broker_stream_server *stream_get(struct amqp_links *links, uint64_t id,
-                                               const struct broker_stream_call *call) {
-    static const struct broker_stream_server_ops ops = {piece_receive, has_output, poll_answer,
+static struct broker_stream_server *stream_ensure(struct amqp_links *links, uint64_t id,
+                                                  const struct broker_stream_call *call) {
+    static const struct broker_stream_server_ops ops = {fragment_receive, has_output, poll_answer,
                                                         downlink_fail};
     struct broker_stream_server *stream = broker_stream_server_find(links->downlinks, id);
     if (stream || call->verb != BROKER_STREAM_SEND || call->sequence) return stream;
@@ -138,7 +138,7 @@ static void on_call(struct broker_remote_request *request) {
         return broker_stream_refuse(request, "The broker is starting or stopping");
     if (!rt_reader_done(&key) || !amqp_stream_call_read(request->bytes, &call))
         return broker_stream_refuse(request, "The call is not understood");
-    struct broker_stream_server *stream = stream_get(links, id, &call);
+    struct broker_stream_server *stream = stream_ensure(links, id, &call);
     if (!stream) return broker_stream_refuse(request, "The stream has ended");
     broker_stream_server_serve(stream, request, &call);
 }

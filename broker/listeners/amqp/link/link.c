@@ -34,7 +34,7 @@ void amqp_link_end(struct amqp_link *link, enum amqp_queue_result result) {
     amqp_link_touch(link);
 }
 
-static void link_wind_up(struct amqp_link *link) {
+static void link_finish(struct amqp_link *link) {
     struct amqp_links *links = link->links;
     amqp_requests_give_up(link, 0, link->end);
     if (link_is_needed(link)) return;
@@ -106,9 +106,9 @@ static void on_event(struct amqp_pipe *pipe, const struct amqp_queue_event *even
 
 // TIMERS
 
-static void on_step(struct rt_timer *timer) {
+static void on_retry_or_end(struct rt_timer *timer) {
     struct amqp_link *link = rt_container_of(timer, struct amqp_link, step);
-    if (link->state == AMQP_LINK_ENDED) return link_wind_up(link);
+    if (link->state == AMQP_LINK_ENDED) return link_finish(link);
     if (!link_is_needed(link)) return amqp_link_end(link, AMQP_QUEUE_FAILED);
     link_search(link);
 }
@@ -154,7 +154,7 @@ static struct amqp_link *link_new(struct amqp_links *links, uint64_t key,
     rt_list_init(&link->sent);
     rt_list_init(&link->unsent);
     rt_list_init(&link->settled);
-    rt_timer_init(&link->step, links->server->loop, on_step, "amqp.link_step");
+    rt_timer_init(&link->step, links->server->loop, on_retry_or_end, "amqp.link_step");
     rt_timer_init(&link->tick, links->server->loop, on_tick, "amqp.link_tick");
     HASH_ADD(hh, links->by_key, key, sizeof(key), link);
     links->link_count++;

@@ -44,7 +44,7 @@ static void on_queue_event(void *context, const struct amqp_queue_event *event) 
     post_send(&end->post->carrier, &packet);
 }
 
-static void end_attach(struct amqp_post *post, const struct amqp_packet *packet) {
+static void queue_end_attach(struct amqp_post *post, const struct amqp_packet *packet) {
     struct amqp_server *server = post->own;
     struct queue_end *end = RT_NEW(struct queue_end);
     end->pipe = packet->pipe;
@@ -55,7 +55,7 @@ static void end_attach(struct amqp_post *post, const struct amqp_packet *packet)
     end->attachment = end->host->attach(server, &packet->destination->address, on_queue_event, end);
 }
 
-static void end_detach(struct amqp_post *post, struct queue_end *end, bool may_return) {
+static void queue_end_detach(struct amqp_post *post, struct queue_end *end, bool may_return) {
     end->host->detach(end->attachment, may_return);
     HASH_DEL(post->ends, end);
     rt_free(end);
@@ -66,10 +66,10 @@ static void end_detach(struct amqp_post *post, struct queue_end *end, bool may_r
 static void packet_receive(struct amqp_post *post, const struct amqp_packet *packet) {
     struct queue_end *end;
     if (packet->kind == AMQP_PACKET_EVENT) return amqp_carrier_receive(&post->carrier, packet);
-    if (packet->kind == AMQP_PACKET_ATTACH) return end_attach(post, packet);
+    if (packet->kind == AMQP_PACKET_ATTACH) return queue_end_attach(post, packet);
     HASH_FIND(hh, post->ends, &packet->pipe, sizeof(packet->pipe), end);
     assert(end);
-    if (packet->kind == AMQP_PACKET_DETACH) return end_detach(post, end, packet->may_return);
+    if (packet->kind == AMQP_PACKET_DETACH) return queue_end_detach(post, end, packet->may_return);
     // Only a faulty stream from another broker has a request before ATTACHED.
     if (end->is_attached) end->host->request(end->attachment, &packet->request);
 }
@@ -121,7 +121,7 @@ void amqp_posts_stop(struct amqp_links *links) {
     for (unsigned i = 0; i < links->server->service->count; i++) {
         struct amqp_post *post = &links->posts[i];
         assert(!post->carrier.pipes);
-        while (post->ends) end_detach(post, post->ends, true);
+        while (post->ends) queue_end_detach(post, post->ends, true);
         rt_flush_forget(links->server->loop, &post->flush);
         amqp_packets_clear(&post->out);
     }

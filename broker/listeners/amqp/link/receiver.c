@@ -47,9 +47,9 @@ static void receiver_unref(struct amqp_receiver *receiver) {
     rt_free(receiver);
 }
 
-static struct amqp_question *receiver_ask(struct amqp_receiver *receiver,
-                                          enum amqp_request_kind kind,
-                                          struct amqp_completion completion) {
+static struct amqp_question *receiver_request(struct amqp_receiver *receiver,
+                                              enum amqp_request_kind kind,
+                                              struct amqp_completion completion) {
     const struct amqp_queue_request request = {
         .kind = kind, .consumer = receiver->id, .consume = receiver->consume};
     return amqp_requests_ask(receiver->link, &request, completion);
@@ -119,11 +119,11 @@ void amqp_receiver_consume(struct amqp_receiver *receiver, const struct amqp_con
     receiver->consume = *consume;
     receiver->started = completion;
     receiver->refs++;
-    receiver->start = receiver_ask(receiver, AMQP_REQUEST_CONSUME, own);
+    receiver->start = receiver_request(receiver, AMQP_REQUEST_CONSUME, own);
 }
 
 void amqp_receiver_get(struct amqp_receiver *receiver, struct amqp_completion completion) {
-    receiver_ask(receiver, AMQP_REQUEST_GET, completion);
+    receiver_request(receiver, AMQP_REQUEST_GET, completion);
 }
 
 // DELIVERIES
@@ -137,12 +137,12 @@ static bool delivery_is_wanted(const struct amqp_receiver *receiver,
     return receiver->is_consumer;
 }
 
-static void stream_reach(struct amqp_receiver *receiver, int64_t offset) {
+static void stream_offset_set(struct amqp_receiver *receiver, int64_t offset) {
     receiver->former_start = receiver->consume.stream.start;
     receiver->consume.stream.start = (struct broker_replay_start){BROKER_REPLAY_REACHED, offset};
 }
 
-static void delivery_pass(struct amqp_receiver *receiver, const struct amqp_queue_event *event) {
+static void delivery_forward(struct amqp_receiver *receiver, const struct amqp_queue_event *event) {
     struct amqp_held *held = rt_alloc(sizeof(*held));
     *held = (struct amqp_held){.id = event->delivery.id,
                                .consumer = receiver->id,
@@ -150,7 +150,7 @@ static void delivery_pass(struct amqp_receiver *receiver, const struct amqp_queu
     rt_list_push_back(&receiver->held, &held->node);
     credit_add(&receiver->consume.credit, (struct amqp_credit){-1, -(int64_t)event->delivery.cost});
     if (receiver->consume.is_of_stream && held->id.low < INT64_MAX)
-        stream_reach(receiver, held->id.low + 1);
+        stream_offset_set(receiver, held->id.low + 1);
     receiver->events->delivered(receiver->context, held, event);
 }
 
@@ -162,11 +162,11 @@ void amqp_receivers_notify(struct amqp_link *link, const struct amqp_queue_event
         return;
     }
     if (event->kind == AMQP_EVENT_PLACED) {
-        if (receiver) stream_reach(receiver, event->delivery.id.low);
+        if (receiver) stream_offset_set(receiver, event->delivery.id.low);
         return;
     }
     if (delivery_is_wanted(receiver, event)) {
-        delivery_pass(receiver, event);
+        delivery_forward(receiver, event);
     } else {
         const struct amqp_held unseen = {
             .id = event->delivery.id, .consumer = event->consumer, .outcome = AMQP_OUTCOME_RELEASE};
@@ -216,7 +216,7 @@ static void receiver_claim(struct amqp_receiver *receiver) {
     if (receiver->start) receiver->start->request.consume = receiver->consume;
     if (receiver->is_consumer) {
         receiver->consume.is_claim = true;
-        receiver->claim = receiver_ask(receiver, AMQP_REQUEST_CONSUME, own);
+        receiver->claim = receiver_request(receiver, AMQP_REQUEST_CONSUME, own);
     }
     rt_list_each (node, &receiver->held) {
         const struct amqp_held *held = rt_container_of(node, struct amqp_held, node);
@@ -256,7 +256,7 @@ void amqp_receiver_cancel(struct amqp_receiver *receiver, struct amqp_completion
     receiver->is_leaving = true;
     receiver->cancelled = completion;
     receiver->refs++;
-    receiver_ask(receiver, AMQP_REQUEST_CANCEL, own);
+    receiver_request(receiver, AMQP_REQUEST_CANCEL, own);
 }
 
 static void on_close_step(void *context, uint64_t kind, const struct amqp_queue_event *answer) {
@@ -278,8 +278,8 @@ void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion 
         amqp_receiver_flush(receiver,
                             (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_FLUSH});
     }
-    receiver_ask(receiver, AMQP_REQUEST_CLOSE,
-                 (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_CLOSE});
+    receiver_request(receiver, AMQP_REQUEST_CLOSE,
+                     (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_CLOSE});
     // Counts a failure for each held message. Only a FLUSH after the CLOSE confirms these, and it
     // keeps the link open for them.
     for (struct rt_list *node; (node = rt_list_pop_front(&receiver->held));)

@@ -133,8 +133,8 @@ void amqp_requests_forget(struct amqp_link *link, struct amqp_question *question
     rt_free(question);
 }
 
-static void question_complete(struct amqp_link *link, struct amqp_question *question,
-                              const struct amqp_queue_event *answer) {
+static void request_complete(struct amqp_link *link, struct amqp_question *question,
+                             const struct amqp_queue_event *answer) {
     const struct amqp_completion completion = question->completion;
     amqp_requests_forget(link, question);
     amqp_complete(completion, answer);
@@ -145,7 +145,7 @@ static void question_complete(struct amqp_link *link, struct amqp_question *ques
 void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event *answer) {
     if (answer->serial % 2) return publish_answer(link, answer);
     struct amqp_question *question = amqp_requests_find(link, answer->serial);
-    if (question) question_complete(link, question, answer);
+    if (question) request_complete(link, question, answer);
 }
 
 // Other requests are resent before the publishes, so that a repeated purge does not remove a later
@@ -170,7 +170,7 @@ void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_qu
     }
     while (link->questions && link->questions->request.serial <= last_serial &&
            now_ns(link) - link->questions->asked_ns >= age_ns)
-        question_complete(link, link->questions, &answer);
+        request_complete(link, link->questions, &answer);
 }
 
 bool amqp_requests_are_open(const struct amqp_link *link) {

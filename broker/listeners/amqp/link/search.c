@@ -80,7 +80,7 @@ static uint64_t wanted_hash(const struct amqp_destination *destination) {
 }
 
 // A memory queue is gone when its broker has been neither registered nor reachable for a while.
-static void unlisted_judge(struct amqp_search *search, bool is_list_known) {
+static void unlisted_broker_handle(struct amqp_search *search, bool is_list_known) {
     uint64_t now_ns = rt_loop_now(search->links->server->loop);
     if (amqp_destination_is_reply_box(search->destination))
         return search_fail(search, "The broker is not registered");
@@ -103,7 +103,7 @@ static void on_brokers(struct broker_remote_brokers *query,
         search->unlisted_until_ns = 0;
         return search_end_at(search, rt_bytes_of(brokers[i].name));
     }
-    unlisted_judge(search, count > 0);
+    unlisted_broker_handle(search, count > 0);
 }
 
 static void broker_find(struct amqp_search *search, unsigned failures) {

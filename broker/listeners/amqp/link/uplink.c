@@ -73,7 +73,7 @@ static bool has_output(struct broker_stream_client *stream) {
 
 // RECEIVING
 
-static bool piece_receive(struct amqp_uplink *uplink, struct rt_bytes piece) {
+static bool fragment_receive(struct amqp_uplink *uplink, struct rt_bytes piece) {
     struct rt_slab_pool *pool = rt_loop_slabs(uplink->links->server->loop);
     struct amqp_packets packets = {0};
     bool is_valid = amqp_decoder_feed(&uplink->in, pool, piece, &packets);
@@ -87,7 +87,7 @@ static bool piece_receive(struct amqp_uplink *uplink, struct rt_bytes piece) {
 
 static bool on_polled(struct broker_stream_client *stream, struct rt_bytes piece) {
     struct amqp_uplink *uplink = uplink_of(stream);
-    if (!piece_receive(uplink, piece)) {
+    if (!fragment_receive(uplink, piece)) {
         uplink_fail(stream, "An event is not understood");
         return false;
     }

@@ -265,7 +265,7 @@ static void packet_encode_next(struct amqp_encoder *encoder) {
 }
 
 // Appends bytes until the buffer has the size `end`. Returns how many.
-static size_t fill(struct rt_buf *buf, size_t end, struct rt_bytes bytes) {
+static size_t append_up_to(struct rt_buf *buf, size_t end, struct rt_bytes bytes) {
     size_t room = end > buf->size ? end - buf->size : 0;
     if (bytes.size > room) bytes.size = room;
     rt_buf_append(buf, bytes);
@@ -281,9 +281,9 @@ void amqp_encoder_take(struct amqp_encoder *encoder, size_t size_max, struct rt_
     while (piece->size < end && !amqp_encoder_is_empty(encoder)) {
         if (!encoder->head.size) packet_encode_next(encoder);
         struct rt_bytes head = rt_buf_bytes(&encoder->head), body = rt_slice_bytes(encoder->body);
-        encoder->taken += fill(piece, end, rt_bytes_skip(head, encoder->taken));
+        encoder->taken += append_up_to(piece, end, rt_bytes_skip(head, encoder->taken));
         if (encoder->taken < head.size) return;
-        encoder->taken += fill(piece, end, rt_bytes_skip(body, encoder->taken - head.size));
+        encoder->taken += append_up_to(piece, end, rt_bytes_skip(body, encoder->taken - head.size));
         if (encoder->taken < head.size + body.size) return;
         encoder->taken = 0;
         rt_buf_clear(&encoder->head);

@@ -53,7 +53,7 @@ void amqp_calls_close(struct amqp_calls *calls, struct rt_task *ended) {
 
 // STEPS
 
-static void step_run(struct broker_steps *steps, rt_err err) {
+static void next_step_call(struct broker_steps *steps, rt_err err) {
     struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     amqp_step *step = call->next;
     (void)err;
@@ -67,7 +67,7 @@ static void step_run(struct broker_steps *steps, rt_err err) {
 }
 
 void amqp_call_await(struct amqp_call *call) {
-    broker_steps_await(&call->steps, step_run);
+    broker_steps_await(&call->steps, next_step_call);
 }
 
 void amqp_call_arrive(struct amqp_call *call) {
@@ -86,7 +86,7 @@ void amqp_call_work(struct amqp_call *call, amqp_step *job) {
                   call->body_charge.bytes ? call->body_charge.bytes
                                           : sizeof(*call) + call->text.size);
     call->job = job;
-    broker_steps_work(&call->steps, job_run, step_run);
+    broker_steps_work(&call->steps, job_run, next_step_call);
 }
 
 json_t *amqp_call_keep(struct amqp_call *call, json_t *value) {

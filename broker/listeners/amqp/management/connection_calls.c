@@ -30,7 +30,7 @@ static void nodes_collect(struct amqp_call *call) {
     rows_fanout(call, NULL);
 }
 
-static void channel_pick(struct amqp_call *call) {
+static void channel_filter(struct amqp_call *call) {
     call->rows = amqp_call_keep(call, json_array());
     for (size_t i = 0; i < json_array_size(call->facts); i++) {
         json_t *row = json_array_get(call->facts, i);
@@ -65,7 +65,7 @@ const struct amqp_operation amqp_list_channels = {
     {amqp_step_open_vhosts, channels_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
 const struct amqp_operation amqp_show_channel = {
     AMQP_RIGHT_MONITOR,
-    {amqp_step_open_vhosts, channels_collect, channel_pick, amqp_step_answer_row}};
+    {amqp_step_open_vhosts, channels_collect, channel_filter, amqp_step_answer_row}};
 const struct amqp_operation amqp_list_consumers = {
     AMQP_RIGHT_MONITOR,
     {amqp_step_open_vhosts, consumers_collect, amqp_step_filter_rows, amqp_step_answer_rows}};

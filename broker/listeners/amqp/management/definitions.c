@@ -22,8 +22,8 @@ void amqp_definition_leave_out(struct amqp_definition *item, json_t *list, const
 
 // VHOSTS
 
-static size_t space_index(struct amqp_definitions *file, struct amqp_members *members,
-                          const char *member) {
+static size_t namespace_index(struct amqp_definitions *file, struct amqp_members *members,
+                              const char *member) {
     struct rt_bytes vhost = amqp_members_short(members, member, "");
     if (file->only_space) {
         if (!file->first_vhost.size) file->first_vhost = vhost;
@@ -68,7 +68,7 @@ static void vhost_read(struct amqp_definitions *file, struct amqp_definition *it
     struct amqp_members members = {.object = object, .arena = file->arena};
     item->request = amqp_object_read(&members, AMQP_PUT_VHOST);
     item->request.name = amqp_members_short(&members, "name", file->only_space);
-    if (!file->only_space) item->space = space_index(file, &members, "name");
+    if (!file->only_space) item->space = namespace_index(file, &members, "name");
     if (members.fault) return amqp_definition_leave_out(item, file->faults, members.fault);
     const bool is_one_of_several = file->only_space && file->has_several_vhosts;
     if (!item->request.type.size) {
@@ -89,7 +89,7 @@ static bool item_read(struct amqp_definitions *file, struct amqp_definition *ite
                       const json_t *object, enum amqp_action action) {
     struct amqp_members members = {.object = object, .arena = file->arena};
     item->request = amqp_object_read(&members, action);
-    item->space = space_index(file, &members, "vhost");
+    item->space = namespace_index(file, &members, "vhost");
     if (members.fault) amqp_definition_leave_out(item, file->faults, members.fault);
     return !members.fault;
 }
@@ -168,8 +168,8 @@ static const char *queue_type_of(struct amqp_definitions *file, const json_t *ob
     if (!amqp_members_flag(&members, "durable", false) ||
         amqp_members_flag(&members, "auto_delete", false))
         return NULL;
-    return json_string_value(
-        json_object_get(file->declared, default_key(file, space_index(file, &members, "vhost"))));
+    return json_string_value(json_object_get(
+        file->declared, default_key(file, namespace_index(file, &members, "vhost"))));
 }
 
 static void queue_read(struct amqp_definitions *file, struct amqp_definition *item,
@@ -275,7 +275,7 @@ static void permission_read(struct amqp_definitions *file, struct amqp_definitio
     struct amqp_members members = {.object = object, .arena = file->arena}, patterns = members;
     const bool is_of_topics = strcmp(item->section, "topic_permissions") == 0;
     const struct rt_bytes user = item->request.name = amqp_members_short(&members, "user", NULL);
-    const size_t index = space_index(file, &members, "vhost");
+    const size_t index = namespace_index(file, &members, "vhost");
     struct broker_rabbitmq_permission permission = amqp_permission_read(&patterns, is_of_topics);
     item->is_left_out = true;
     if (members.fault) return sentence_add(file->faults, item, members.fault);
@@ -386,7 +386,7 @@ static rt_err sections_check(struct amqp_definitions *file, json_t *root, size_t
     return RT_OK;
 }
 
-static json_t *value_own(struct amqp_definitions *file, json_t *value) {
+static json_t *value_retain(struct amqp_definitions *file, json_t *value) {
     json_array_append_new(file->owner, value);
     return value;
 }
@@ -395,15 +395,15 @@ rt_err amqp_definitions_read(struct amqp_definitions *file, struct rt_bytes text
                              struct rt_why *why) {
     size_t objects = 0;
     file->owner = json_array();
-    file->spaces = value_own(file, json_pack("[s*]", file->only_space));
-    file->users = value_own(file, json_array());
-    file->rules = value_own(file, json_object());
-    file->faults = value_own(file, json_array());
-    file->notes = value_own(file, json_array());
-    file->space_indexes = value_own(file, json_object());
-    file->vhosts = value_own(file, json_array());
-    file->declared = value_own(file, json_object());
-    json_t *root = value_own(file, amqp_object_parse(text, why));
+    file->spaces = value_retain(file, json_pack("[s*]", file->only_space));
+    file->users = value_retain(file, json_array());
+    file->rules = value_retain(file, json_object());
+    file->faults = value_retain(file, json_array());
+    file->notes = value_retain(file, json_array());
+    file->space_indexes = value_retain(file, json_object());
+    file->vhosts = value_retain(file, json_array());
+    file->declared = value_retain(file, json_object());
+    json_t *root = value_retain(file, amqp_object_parse(text, why));
     if (!root || sections_check(file, root, &objects, why)) return RT_EINVAL;
     // The export of a single vhost has the vhost's metadata at its top, which is one more item.
     if (file->only_space && json_object_get(root, "metadata") && !json_object_get(root, "vhosts"))

@@ -225,8 +225,8 @@ static bool connection_is_wanted(void *owner, const struct amqp_connection_facts
 }
 
 static void connections_close(struct page *page) {
-    if (amqp_sessions_force(page->server, connection_is_wanted, page,
-                            amqp_member_bytes(page->question, "reason")))
+    if (amqp_sessions_force_close(page->server, connection_is_wanted, page,
+                                  amqp_member_bytes(page->question, "reason")))
         row_end(page, json_object());
 }
 

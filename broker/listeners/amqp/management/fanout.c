@@ -27,14 +27,14 @@ static void on_visit_over(struct rt_task *task) {
     rt_free(visit);
 }
 
-static void visit_run(struct rt_task *task) {
+static void facts_collect(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
     if (visit->asked->meters) amqp_facts_answer(visit->asked, visit->question, &visit->answer);
     rt_task_init(task, on_visit_over, HANDLER);
     rt_post(visit->home->loop, task);
 }
 
-static void on_question(struct broker_remote_request *request) {
+static void on_query(struct broker_remote_request *request) {
     struct amqp_server *server = request->context;
     struct rt_why why;
     if (broker_service_is_stopping(request->service) || rt_json_is_too_large(request->bytes))
@@ -46,13 +46,13 @@ static void on_question(struct broker_remote_request *request) {
     uint64_t loop = (uint64_t)json_integer_value(json_object_get(visit->question, "loop"));
     visit->asked = &server->all[loop % server->service->count];
     broker_service_ref(server->service);
-    rt_task_init(&visit->task, visit_run, HANDLER);
+    rt_task_init(&visit->task, facts_collect, HANDLER);
     rt_post(visit->asked->loop, &visit->task);
 }
 
 void amqp_fanout_serve(struct amqp_server *server) {
     const struct broker_remote_handler handler = {
-        .name = HANDLER, .run = on_question, .context = server, .is_of_broker = true};
+        .name = HANDLER, .run = on_query, .context = server, .is_of_broker = true};
     broker_remote_handler_add(server->service, &handler);
 }
 
@@ -73,8 +73,8 @@ struct round {
     json_t *question;
 };
 
-static bool page_ask(struct broker_fan_out *fan_out, size_t index, struct broker_remote_call *call,
-                     struct rt_arena *scratch) {
+static bool page_request(struct broker_fan_out *fan_out, size_t index,
+                         struct broker_remote_call *call, struct rt_arena *scratch) {
     const struct round *round = rt_container_of(fan_out, struct round, fan_out);
     const struct cursor *cursor = &round->cursors[index];
     struct rt_buf text = {0};
@@ -136,7 +136,7 @@ static void on_brokers(struct broker_remote_brokers *query,
                                             "disc", "running", true, "being_drained", false));
     }
     round->fan_out = (struct broker_fan_out){.count = round->fanout.about ? count : 0,
-                                             .prepare = page_ask,
+                                             .prepare = page_request,
                                              .answered = on_page,
                                              .done = on_last_page};
     if (!broker_fan_out_start(call->server->service, &round->fan_out)) amqp_call_arrive(call);

@@ -65,7 +65,8 @@ static void file_vhosts_open(struct amqp_call *call) {
     amqp_scopes_open(call, import->file.spaces);
 }
 
-static bool end_exists(const struct amqp_vhost *vhost, bool is_exchange, struct rt_bytes name) {
+static bool endpoint_exists(const struct amqp_vhost *vhost, bool is_exchange,
+                            struct rt_bytes name) {
     if (!vhost) return false;
     return is_exchange ? amqp_exchange_find(vhost, name) != NULL
                        : amqp_queue_find(vhost, name) != NULL;
@@ -94,12 +95,12 @@ static enum proto_amqp_code binding_check(const struct amqp_vhost *vhost,
 static const char *item_fault(struct amqp_call *call, const struct amqp_definition *item) {
     const struct amqp_scope *scope = &call->scopes[item->space];
     const struct amqp_change_request *request = &item->request;
-    if (item->needs_source && !end_exists(scope->vhost, true, request->source))
+    if (item->needs_source && !endpoint_exists(scope->vhost, true, request->source))
         return rt_arena_print(&call->arena,
                               "its source '%.*s' is neither imported nor in the vhost",
                               AMQP_TEXT(request->source));
     if (item->needs_destination &&
-        !end_exists(scope->vhost, request->is_to_exchange, request->name))
+        !endpoint_exists(scope->vhost, request->is_to_exchange, request->name))
         return "this destination is neither imported nor in the vhost";
     struct amqp_guard guard = amqp_scope_guard(scope);
     if (amqp_change_is_permitted(&guard, request) &&
@@ -202,7 +203,7 @@ static bool is_kept(const struct slot *slot) {
     if (code == PROTO_AMQP_RESOURCE_LOCKED) return true;
     return code == PROTO_AMQP_PRECONDITION_FAILED &&
            (is_exchange || request->action == AMQP_DECLARE_QUEUE) &&
-           end_exists(slot->call->scopes[slot->item->space].vhost, is_exchange, request->name);
+           endpoint_exists(slot->call->scopes[slot->item->space].vhost, is_exchange, request->name);
 }
 
 static void on_topic_checked(struct broker_partitions_query *query, rt_err err) {

@@ -41,7 +41,7 @@ static const char *exchange_key(struct amqp_call *call, const json_t *row) {
                           (const char *)amqp_member_bytes(row, "name").data);
 }
 
-static void exchange_facts_take(struct amqp_call *call) {
+static void exchange_stats_merge(struct amqp_call *call) {
     json_t *rows_by_key = amqp_call_keep(call, json_object()), *item;
     size_t i;
     json_array_foreach(call->rows, i, item) {
@@ -56,7 +56,7 @@ static void exchange_facts_take(struct amqp_call *call) {
 static void exchanges_count(struct amqp_call *call) {
     if (amqp_call_flag(call, "disable_stats")) return;
     amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_EXCHANGES, .accepts_gaps = true});
-    call->next = exchange_facts_take;
+    call->next = exchange_stats_merge;
 }
 
 const struct amqp_operation amqp_list_exchanges = {

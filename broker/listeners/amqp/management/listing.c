@@ -17,7 +17,7 @@ enum { PAGE_ROWS = 100, PAGE_ROWS_MAX = 500, COLUMNS_MAX = 100, MATCH_SECONDS_MA
 
 // Returns the text in lower case. In a pattern the letter after a backslash keeps its case, since
 // \D is not \d.
-static const char *lowered(struct rt_bytes text, bool is_pattern, struct rt_arena *arena) {
+static const char *lowercase_copy(struct rt_bytes text, bool is_pattern, struct rt_arena *arena) {
     char *copy = rt_arena_text(arena, text);
     for (size_t i = 0; i < text.size; i++) {
         if (is_pattern && copy[i] == '\\')
@@ -47,7 +47,8 @@ static uint64_t wall_ns(const struct amqp_call *call) {
 static struct filter filter_of(struct amqp_call *call) {
     const bool is_pattern = amqp_call_flag(call, "use_regex");
     struct filter filter = {.call = call,
-                            .wanted = lowered(amqp_call_name(call), is_pattern, &call->arena),
+                            .wanted =
+                                lowercase_copy(amqp_call_name(call), is_pattern, &call->arena),
                             .end_ns = wall_ns(call) + MATCH_SECONDS_MAX * RT_NS_PER_S};
     struct rt_why why;
     if (is_pattern) filter.pattern = rt_search_new(rt_bytes_of(filter.wanted), &why);
@@ -57,7 +58,7 @@ static struct filter filter_of(struct amqp_call *call) {
 }
 
 static bool filter_passes(const struct filter *filter, struct rt_bytes text) {
-    const char *name = lowered(text, false, &filter->call->arena);
+    const char *name = lowercase_copy(text, false, &filter->call->arena);
     if (!filter->pattern) return strstr(name, filter->wanted) != NULL;
     if (wall_ns(filter->call) > filter->end_ns)
         amqp_call_refuse(filter->call, 400, "the regular expression takes too long");

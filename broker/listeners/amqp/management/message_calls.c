@@ -90,7 +90,7 @@ static void message_publish(struct amqp_call *call) {
         return amqp_call_refuse_missing(call, "exchange");
     if (members.fault) return amqp_call_refuse(call, 400, "%s", members.fault);
     const struct amqp_message *message =
-        amqp_message_publish(rt_loop_slabs(loop), &publication, &error);
+        amqp_message_from_publish(rt_loop_slabs(loop), &publication, &error);
     if (!message) return amqp_call_refuse_error(call, &error);
     message_route(call, message);
     amqp_message_drop(message);
@@ -153,14 +153,14 @@ static void on_closed(void *context, uint64_t cookie, const struct amqp_queue_ev
     amqp_call_arrive(context);
 }
 
-static void on_got(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_get_result(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
     struct getting *getting = context;
     struct amqp_call *call = getting->call;
     (void)cookie;
     if (!answer->result && !call->reason && getting->count < getting->wanted &&
         getting->bytes < GET_BYTES_MAX)
-        return amqp_receiver_get(getting->receiver,
-                                 (struct amqp_completion){.done = on_got, .context = getting});
+        return amqp_receiver_get(
+            getting->receiver, (struct amqp_completion){.done = on_get_result, .context = getting});
     if (answer->result && answer->result != AMQP_QUEUE_EMPTY)
         amqp_call_refuse_result(call, answer->result);
     enum amqp_outcome outcome =
@@ -188,7 +188,7 @@ static enum amqp_outcome outcome_read(struct amqp_members *members) {
 
 static void messages_get(struct amqp_call *call) {
     static const struct amqp_receiver_events events = {.delivered = on_delivered};
-    const struct amqp_queue_definition *queue = amqp_call_queue(call, BROKER_OP_READ);
+    const struct amqp_queue_definition *queue = amqp_call_queue_access(call, BROKER_OP_READ);
     struct amqp_members members = {.object = call->body, .arena = &call->arena};
     struct getting *getting = rt_arena_alloc(&call->arena, sizeof(*getting));
     size_t wanted = (size_t)amqp_members_integer(&members, "count", 0, INT64_MAX);
@@ -212,7 +212,7 @@ static void messages_get(struct amqp_call *call) {
     getting->receiver = amqp_receiver_open(call->server, &destination, &events, getting);
     amqp_call_await(call);
     amqp_receiver_get(getting->receiver,
-                      (struct amqp_completion){.done = on_got, .context = getting});
+                      (struct amqp_completion){.done = on_get_result, .context = getting});
 }
 
 const struct amqp_operation amqp_get_messages = {

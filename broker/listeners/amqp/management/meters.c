@@ -181,7 +181,8 @@ static void series_register(struct amqp_meters *meters, struct meter *meter,
     rt_buf_fini(&labels);
 }
 
-static void sample_take(struct amqp_meters *meters, const struct sample *sample, bool is_lasting) {
+static void sample_record(struct amqp_meters *meters, const struct sample *sample,
+                          bool is_lasting) {
     uint64_t key, now_ns = rt_loop_now(meters->server->loop);
     struct meter *meter = meter_find(meters, sample, &key);
     if (!meter) {
@@ -214,12 +215,12 @@ static void vhost_sample(struct amqp_meters *meters, const struct amqp_vhost *vh
         struct sample sample = queue_sample(&at->address, &stats);
         sample.values[SILENCE] = amqp_queues_silence_s(meters->server, at->address.id);
         if (at->terms.is_stream) sample.values[READY] = 0;  // What it keeps is no backlog.
-        sample_take(meters, &sample, !at->is_exclusive && !at->is_auto_delete);
+        sample_record(meters, &sample, !at->is_exclusive && !at->is_auto_delete);
     }
     for (const struct amqp_exchange *at = NULL; (at = amqp_exchange_next(vhost, at));) {
         if (!at->published) continue;
         const struct sample sample = exchange_sample(amqp_vhost_space(vhost), at);
-        sample_take(meters, &sample, !at->is_auto_delete);
+        sample_record(meters, &sample, !at->is_auto_delete);
     }
 }
 

@@ -14,8 +14,8 @@ extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge
 void amqp_step_sum_queues(struct amqp_call *call);
 // Returns the queue that the request names. Refuses the call instead if the queue is missing or
 // exclusive, or the caller may not do `operation` (BROKER_OP_READ or BROKER_OP_DELETE) on it.
-const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call,
-                                                    enum broker_operation operation);
+const struct amqp_queue_definition *amqp_call_queue_access(struct amqp_call *call,
+                                                           enum broker_operation operation);
 // The call waits for the answer, and is refused unless the request succeeds.
 void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definition *queue,
                          struct amqp_queue_request request);

@@ -94,8 +94,8 @@ static void health_answer(struct amqp_call *call) {
 }
 
 // Takes over the references to `missing` and `present`.
-static void listener_miss(struct amqp_call *call, json_t *missing, const char *member,
-                          json_t *present) {
+static void no_listener_answer(struct amqp_call *call, json_t *missing, const char *member,
+                               json_t *present) {
     call->status = 503;
     call->answer = json_pack("{s:s, s:s, s:o, s:o}", "status", "failed", "reason",
                              "No active listener", "missing", missing, member, present);
@@ -112,7 +112,7 @@ static void port_answer(struct amqp_call *call) {
         call->answer = json_pack("{s:s, s:I}", "status", "ok", "port", (json_int_t)wanted);
         return;
     }
-    listener_miss(call, json_integer(wanted), "ports", json_copy(ports));
+    no_listener_answer(call, json_integer(wanted), "ports", json_copy(ports));
 }
 
 static const char *protocol_name(struct rt_arena *arena, struct rt_bytes given) {
@@ -136,7 +136,7 @@ static void protocols_answer(struct amqp_call *call) {
         const char *name = protocol_name(&call->arena, proto_text_take(&rest, ','));
         if (!rt_json_has_text(present, name)) json_array_append_new(missing, json_string(name));
     }
-    if (json_array_size(missing)) return listener_miss(call, missing, "protocols", present);
+    if (json_array_size(missing)) return no_listener_answer(call, missing, "protocols", present);
     json_decref(missing);
     call->answer = json_pack("{s:s, s:o}", "status", "ok", "protocols", present);
 }

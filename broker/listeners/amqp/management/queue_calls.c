@@ -8,8 +8,8 @@
 
 // REQUESTS TO A QUEUE
 
-const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call,
-                                                    enum broker_operation operation) {
+const struct amqp_queue_definition *amqp_call_queue_access(struct amqp_call *call,
+                                                           enum broker_operation operation) {
     struct amqp_guard guard = amqp_scope_guard(call->scopes);
     const struct amqp_queue_definition *queue =
         amqp_queue_access(guard.vhost, amqp_call_name(call), 0, &guard.error);
@@ -48,7 +48,7 @@ void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definit
 }
 
 static void queue_purge(struct amqp_call *call) {
-    const struct amqp_queue_definition *queue = amqp_call_queue(call, BROKER_OP_READ);
+    const struct amqp_queue_definition *queue = amqp_call_queue_access(call, BROKER_OP_READ);
     if (queue && queue->terms.is_stream)
         amqp_call_refuse(call, 400, "queue.purge not supported by stream queues");
     else if (queue)
@@ -56,7 +56,7 @@ static void queue_purge(struct amqp_call *call) {
 }
 
 static void queue_delete(struct amqp_call *call) {
-    const struct amqp_queue_definition *queue = amqp_call_queue(call, BROKER_OP_DELETE);
+    const struct amqp_queue_definition *queue = amqp_call_queue_access(call, BROKER_OP_DELETE);
     const struct amqp_queue_request request = {
         .kind = AMQP_REQUEST_DELETE,
         .deletion = {.if_unused = amqp_call_flag(call, "if-unused"),
@@ -141,18 +141,18 @@ struct counting {
     bool has_failed;
 };
 
-static void stats_take(json_t *row, json_t *stats) {
+static void stats_merge(json_t *row, json_t *stats) {
     json_object_update(row, stats);
     json_object_set_new(row, "state", json_string("running"));
 }
 
-static void facts_take(struct amqp_call *call) {
+static void facts_merge(struct amqp_call *call) {
     const struct counting *counting = call->state;
     for (size_t i = 0; i < json_array_size(call->facts); i++) {
         json_t *fact = json_array_get(call->facts, i);
         json_t *row =
             json_object_get(counting->rows_by_id, json_string_value(json_object_get(fact, "id")));
-        if (row) stats_take(row, fact);
+        if (row) stats_merge(row, fact);
     }
 }
 
@@ -168,7 +168,7 @@ static void fanout_start(struct amqp_call *call, amqp_step *next) {
 static void counting_end(struct amqp_call *call) {
     const struct counting *counting = call->state;
     json_t *rows = amqp_call_keep(call, json_array());
-    facts_take(call);
+    facts_merge(call);
     for (size_t i = 0; i < json_array_size(call->rows); i++) {
         json_t *row = json_array_get(call->rows, i);
         if (json_object_get(row, "state")) json_array_append(rows, row);
@@ -190,15 +190,15 @@ static void on_stats(void *context, uint64_t cookie, const struct amqp_queue_eve
     else if (answer->result || !answer->stats)
         counting->has_failed = true;
     else
-        stats_take(idle->row,
-                   amqp_call_keep(
-                       call, amqp_meters_queue_json(call->server, &idle->address, answer->stats)));
+        stats_merge(idle->row,
+                    amqp_call_keep(
+                        call, amqp_meters_queue_json(call->server, &idle->address, answer->stats)));
     amqp_call_arrive(call);
 }
 
 // Asks the next batch of idle queues for statistics. Stops after a failure, since each failure
 // takes long.
-static void idle_queues_ask(struct amqp_call *call) {
+static void idle_queues_query(struct amqp_call *call) {
     static const struct amqp_queue_request request = {.kind = AMQP_REQUEST_STATS};
     struct counting *counting = call->state;
     if (!counting->idle || counting->has_failed) return fanout_start(call, counting_end);
@@ -216,10 +216,10 @@ static void idle_queues_ask(struct amqp_call *call) {
         amqp_link_ask(call->server, &destination, &request,
                       (struct amqp_completion){.done = on_stats, .context = idle});
     }
-    call->next = idle_queues_ask;
+    call->next = idle_queues_query;
 }
 
-static void idle_queue_note(struct amqp_scope *scope, const struct amqp_queue_definition *queue) {
+static void idle_queue_record(struct amqp_scope *scope, const struct amqp_queue_definition *queue) {
     struct amqp_call *call = scope->call;
     struct counting *counting = call->state;
     json_t *id = amqp_queue_id_json(queue->address.id);
@@ -245,14 +245,14 @@ static bool rows_are_counted(const json_t *rows) {
 }
 
 static void idle_queues_find(struct amqp_call *call) {
-    facts_take(call);
+    facts_merge(call);
     if (rows_are_counted(call->rows)) return;
     amqp_scopes_each (scope, call) {
         for (const struct amqp_queue_definition *at = NULL;
              (at = amqp_queue_next(scope->vhost, at));)
-            idle_queue_note(scope, at);
+            idle_queue_record(scope, at);
     }
-    idle_queues_ask(call);
+    idle_queues_query(call);
 }
 
 static bool wants_counts(const struct amqp_call *call) {

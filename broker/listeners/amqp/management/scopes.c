@@ -231,11 +231,11 @@ static void on_created(struct amqp_scope *scope, const struct broker_manage_resu
     vhost_open(scope);
 }
 
-static void next_create(struct amqp_call *call) {
+static void next_vhost_create(struct amqp_call *call) {
     while (call->scopes_begun < call->scope_count) {
         struct amqp_scope *scope = &call->scopes[call->scopes_begun++];
         if (scope->vhost) continue;
-        call->next = next_create;
+        call->next = next_vhost_create;
         return amqp_scope_manage(scope, BROKER_MANAGE_CREATE_NAMESPACE, on_created);
     }
 }
@@ -243,5 +243,5 @@ static void next_create(struct amqp_call *call) {
 void amqp_step_create_vhosts(struct amqp_call *call) {
     call->accepts_missing_vhosts = false;
     call->scopes_begun = 0;
-    next_create(call);
+    next_vhost_create(call);
 }

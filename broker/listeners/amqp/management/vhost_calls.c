@@ -60,7 +60,7 @@ const struct amqp_operation amqp_show_vhost = {
 
 // CREATING
 
-static void vhost_look(struct amqp_call *call) {
+static void vhost_open_if_exists(struct amqp_call *call) {
     call->accepts_missing_vhosts = true;
     amqp_step_open_vhosts(call);
 }
@@ -81,7 +81,7 @@ static void metadata_set(struct amqp_call *call) {
 }
 
 const struct amqp_operation amqp_put_vhost = {
-    AMQP_RIGHT_MANAGE, {vhost_look, amqp_step_parse_body, vhost_create, metadata_set}};
+    AMQP_RIGHT_MANAGE, {vhost_open_if_exists, amqp_step_parse_body, vhost_create, metadata_set}};
 
 // THE OVERVIEW counts the vhosts that the caller may see.
 

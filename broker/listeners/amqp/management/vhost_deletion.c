@@ -114,9 +114,9 @@ static void on_namespace_tried(struct amqp_scope *scope,
 
 // The admin API checks credentials and replication before it looks for topics. So this attempt
 // deletes an empty namespace, and otherwise shows whether the topics are the only obstacle.
-static void namespace_try(struct amqp_call *call) {
+static void namespace_try_delete(struct amqp_call *call) {
     amqp_scope_manage(call->scopes, BROKER_MANAGE_DELETE_NAMESPACE, on_namespace_tried);
 }
 
 const struct amqp_operation amqp_delete_vhost = {
-    AMQP_RIGHT_MANAGE, {amqp_step_open_vhosts, topics_check, namespace_try}};
+    AMQP_RIGHT_MANAGE, {amqp_step_open_vhosts, topics_check, namespace_try_delete}};

@@ -17,18 +17,18 @@ void amqp_grace_check(struct amqp_queue *queue) {
     bool has_nothing_to_claim = !queue->grace.noted.holders && !queue->definition->is_auto_delete &&
                                 !amqp_queue_counts(queue).ready;
     if (!queue->grace.missing || has_nothing_to_claim ||
-        amqp_queue_await(queue, queue->grace.end_ns))
+        amqp_queue_is_due_or_arm(queue, queue->grace.end_ns))
         queue->grace.end_ns = 0;
 }
 
 // Keeps the previous owner's consumer count for half of the grace time, in case the queue moves
 // again at once. If it were kept longer, frequent moves and one dead consumer could pause the queue
 // forever.
-void amqp_grace_note(struct amqp_queue *queue) {
+void amqp_grace_store_notes(struct amqp_queue *queue) {
     struct amqp_backlog_notes *noted = &queue->grace.noted;
     if (!queue->backlog->kind->note) return;
     if (queue->grace.end_ns &&
-        !amqp_queue_await(queue, queue->grace.end_ns - amqp_queue_grace_ns(queue) / 2))
+        !amqp_queue_is_due_or_arm(queue, queue->grace.end_ns - amqp_queue_grace_ns(queue) / 2))
         return;
     uint32_t holders = HASH_COUNT(queue->consumers.by_id) + amqp_dead_letters_are_under_way(queue);
     if (noted->holders == holders && noted->has_had_consumer == queue->consumers.has_had_one)

@@ -8,7 +8,7 @@
 void amqp_grace_begin(struct amqp_queue *queue, struct amqp_backlog_notes notes, bool is_exact);
 void amqp_grace_check(struct amqp_queue *queue);
 // Tells the backlog how many consumers the next owner has to wait for.
-void amqp_grace_note(struct amqp_queue *queue);
+void amqp_grace_store_notes(struct amqp_queue *queue);
 
 // Returns the consumer with this id, creating it or taking it from an earlier attachment if
 // necessary. Returns NULL if a later attachment has it.

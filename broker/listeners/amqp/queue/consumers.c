@@ -63,8 +63,8 @@ static bool consumer_is_outranked(const struct amqp_queue *queue,
     return queue->terms->is_quorum && line_first(queue)->terms.priority > consumer->terms.priority;
 }
 
-static bool consumer_has_room(const struct amqp_queue *queue,
-                              const struct amqp_queue_consumer *consumer) {
+static bool consumer_has_capacity(const struct amqp_queue *queue,
+                                  const struct amqp_queue_consumer *consumer) {
     const struct amqp_consume *terms = &consumer->terms;
     if (consumer->role != AMQP_ROLE_SUBSCRIBER || !consumer->attachment->on_event) return false;
     if (terms->is_claim && !consumer->attachment->has_claimed) return false;
@@ -88,8 +88,8 @@ static void replay_end(struct amqp_queue_consumer *consumer) {
     rt_list_remove(&consumer->due);
 }
 
-static void room_update(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
-    if (consumer->has_room == consumer_has_room(queue, consumer)) return;
+static void capacity_update(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+    if (consumer->has_room == consumer_has_capacity(queue, consumer)) return;
     consumer->has_room = !consumer->has_room;
     if (!consumer->has_room) {
         queue->consumers.with_room--;
@@ -142,7 +142,7 @@ struct amqp_queue_consumer *amqp_queue_consumer_add(struct amqp_attachment *atta
 
 void amqp_queue_consumer_review(struct amqp_queue_consumer *consumer) {
     struct amqp_queue *queue = consumer->attachment->queue;
-    room_update(queue, consumer);
+    capacity_update(queue, consumer);
     if (consumer->role != AMQP_ROLE_HOLDER || consumer->held_count || consumer->open_gets) return;
     assert(queue->consumers.by_id);
     HASH_DEL(queue->consumers.by_id, consumer);
@@ -152,20 +152,20 @@ void amqp_queue_consumer_review(struct amqp_queue_consumer *consumer) {
 
 // SUBSCRIBING
 
-static void activation_tell(const struct amqp_queue_consumer *consumer) {
+static void activation_notify(const struct amqp_queue_consumer *consumer) {
     const struct amqp_queue_event event = {.kind = AMQP_EVENT_ACTIVATED, .consumer = consumer->id};
-    amqp_attachment_tell(consumer->attachment, &event);
+    amqp_attachment_notify(consumer->attachment, &event);
 }
 
 // Elects the single active consumer. An outranked one gets no more messages, but stays active until
 // it has settled all that it holds.
 static void active_elect(struct amqp_queue *queue) {
     struct amqp_queue_consumer *former = queue->consumers.sole;
-    if (former) room_update(queue, former);
+    if (former) capacity_update(queue, former);
     if (former && (former->held_count || !consumer_is_outranked(queue, former))) return;
     queue->consumers.sole = line_first(queue);
-    activation_tell(queue->consumers.sole);
-    room_update(queue, queue->consumers.sole);
+    activation_notify(queue->consumers.sole);
+    capacity_update(queue, queue->consumers.sole);
 }
 
 static bool exclusive_use_forbids(const struct amqp_queue *queue,
@@ -197,7 +197,7 @@ void amqp_queue_consumer_decide(struct amqp_queue_consumer *consumer) {
     bool is_active = queue->terms->has_single_active_consumer && terms->was_active &&
                      (!rival || (queue->grace.end_ns && terms->priority > rival->terms.priority));
     if (terms->is_exclusive || is_active) queue->consumers.sole = consumer;
-    if (rival) room_update(queue, rival);
+    if (rival) capacity_update(queue, rival);
 }
 
 void amqp_queue_consumers_admit(struct amqp_queue *queue) {
@@ -211,8 +211,8 @@ void amqp_queue_consumers_admit(struct amqp_queue *queue) {
     if (queue->terms->has_single_active_consumer && queue->consumers.count) active_elect(queue);
 }
 
-void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,
-                               const struct amqp_queue_request *consume) {
+void amqp_queue_consumer_subscribe(struct amqp_queue_consumer *consumer,
+                                   const struct amqp_queue_request *consume) {
     struct amqp_queue *queue = consumer->attachment->queue;
     bool is_single = queue->terms->has_single_active_consumer;
     consumer->serial = consume->serial;
@@ -220,7 +220,7 @@ void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,
         consumer->terms.credit = consume->consume.credit;
         consumer->terms.is_claim = consume->consume.is_claim;
         application_answer(consumer, AMQP_QUEUE_OK);
-        if (is_single && consumer == queue->consumers.sole) activation_tell(consumer);
+        if (is_single && consumer == queue->consumers.sole) activation_notify(consumer);
         return;
     }
     consumer->terms = consume->consume;

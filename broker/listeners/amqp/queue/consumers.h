@@ -55,8 +55,8 @@ struct amqp_queue_consumer *amqp_queue_consumer_add(struct amqp_attachment *atta
 // remained only to hold messages and has none left.
 void amqp_queue_consumer_review(struct amqp_queue_consumer *consumer);
 
-void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,
-                               const struct amqp_queue_request *consume);
+void amqp_queue_consumer_subscribe(struct amqp_queue_consumer *consumer,
+                                   const struct amqp_queue_request *consume);
 void amqp_queue_consumer_decide(struct amqp_queue_consumer *consumer);    // answers an applicant
 void amqp_queue_consumer_make_due(struct amqp_queue_consumer *consumer);  // it has a replay
 void amqp_queue_consumer_cancel(struct amqp_queue_consumer *consumer);

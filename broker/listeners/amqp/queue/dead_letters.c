@@ -76,12 +76,12 @@ static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
 }
 
 static void sync_request(struct amqp_dead_letters *letters) {
-    if (!amqp_queue_await(letters->queue, letters->sync_retry_ns)) return;
+    if (!amqp_queue_is_due_or_arm(letters->queue, letters->sync_retry_ns)) return;
     letters->syncing_number = letters->last_number;
     amqp_vhost_sync_start(&letters->sync, letters->queue->hold.vhost);
 }
 
-static struct amqp_dead_letters *letters_of(struct amqp_queue *queue) {
+static struct amqp_dead_letters *letters_ensure(struct amqp_queue *queue) {
     if (queue->dead_letters) return queue->dead_letters;
     struct amqp_dead_letters *letters = queue->dead_letters = RT_NEW(struct amqp_dead_letters);
     letters->queue = queue;
@@ -92,7 +92,7 @@ static struct amqp_dead_letters *letters_of(struct amqp_queue *queue) {
     return letters;
 }
 
-static bool window_has_room(const struct amqp_dead_letters *letters) {
+static bool window_has_capacity(const struct amqp_dead_letters *letters) {
     return letters->count < LETTERS_MAX && letters->bytes < LETTER_BYTES_MAX;
 }
 
@@ -137,7 +137,7 @@ static void on_origins(struct broker_origins_wait *wait) {
 // Other protocols do not look at the history of a letter. So the queue's topics are first stored
 // as origins of each target's topic. Returns whether all targets have them; if not, the queue
 // is woken to ask again.
-static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_route *route) {
+static bool origins_record(struct amqp_dead_letters *letters, const struct amqp_route *route) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
     bool have_all = true;
@@ -146,9 +146,9 @@ static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_ro
         struct known_target *known = &letters->targets[target->address.id % KNOWN_TARGETS];
         if (!keeps_denials(letters, target) || known->has_origins) continue;
         known->has_origins =
-            broker_letter_origin_note(service, queue->definition->topic, topic_of(target));
+            broker_letter_origin_record(service, queue->definition->topic, topic_of(target));
         known->has_origins &=
-            broker_letter_origin_note(service, queue->terms->pulsar_topic, topic_of(target));
+            broker_letter_origin_record(service, queue->terms->pulsar_topic, topic_of(target));
         have_all &= known->has_origins;
     }
     if (!have_all) broker_origins_await(service->auth, &letters->origins_wait, on_origins);
@@ -391,8 +391,9 @@ static bool letter_route(struct letter *letter) {
     const struct amqp_message *message = letter_compose(letter);
     struct amqp_route route = amqp_route_dead_letter(letters->queue->hold.vhost, message,
                                                      letter_describe(letter).identity);
-    if (route.due_ns) (void)amqp_queue_await(letters->queue, route.due_ns);  // it is in the future
-    if (route.due_ns || !origins_note(letters, &route)) {
+    if (route.due_ns)
+        (void)amqp_queue_is_due_or_arm(letters->queue, route.due_ns);  // it is in the future
+    if (route.due_ns || !origins_record(letters, &route)) {
         amqp_message_drop(message);
         return false;
     }
@@ -414,12 +415,12 @@ static bool letter_route(struct letter *letter) {
 
 void amqp_dead_letters_send(struct amqp_queue *queue) {
     if (!queue->taken.dead && !queue->dead_letters) return;
-    struct amqp_dead_letters *letters = letters_of(queue);
-    if (!rt_list_is_empty(&letters->failed) && amqp_queue_await(queue, letters->retry_ns)) {
+    struct amqp_dead_letters *letters = letters_ensure(queue);
+    if (!rt_list_is_empty(&letters->failed) && amqp_queue_is_due_or_arm(queue, letters->retry_ns)) {
         letters->retry_ns = amqp_queue_now_ns(queue) + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
         failed_retry(letters, RETRY_PROBES);
     }
-    while (letters_may_begin(queue) && window_has_room(letters) &&
+    while (letters_may_begin(queue) && window_has_capacity(letters) &&
            !rt_list_is_empty(&queue->taken.unsent)) {
         struct amqp_taken *taken =
             rt_container_of(queue->taken.unsent.next, struct amqp_taken, link);
@@ -442,15 +443,15 @@ void amqp_dead_letters_send(struct amqp_queue *queue) {
     }
 }
 
-bool amqp_dead_letters_have_room(const struct amqp_queue *queue) {
+bool amqp_dead_letters_have_capacity(const struct amqp_queue *queue) {
     return rt_list_is_empty(&queue->taken.unsent) &&
-           (!queue->dead_letters || window_has_room(queue->dead_letters));
+           (!queue->dead_letters || window_has_capacity(queue->dead_letters));
 }
 
 void amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message,
                                    const struct amqp_publish_origin *origin,
                                    struct amqp_passing *passing) {
-    struct amqp_dead_letters *letters = letters_of(queue);
+    struct amqp_dead_letters *letters = letters_ensure(queue);
     // A refused publish cannot wait for a target that lacks a Deny, so it is dropped under any
     // Deny.
     if (letters->bytes >= REFUSED_BYTES_MAX || !keeps_denials(letters, NULL) ||

@@ -9,7 +9,7 @@
 
 void amqp_dead_letters_send(struct amqp_queue *queue);
 // Whether one more message would be sent at once, so that its body is worth keeping.
-bool amqp_dead_letters_have_room(const struct amqp_queue *queue);
+bool amqp_dead_letters_have_capacity(const struct amqp_queue *queue);
 
 // The outcome of the attempt to dead-letter a refused publish. The queue is woken when it ends.
 struct amqp_passing {

@@ -88,7 +88,7 @@ static bool queue_has_expired(struct amqp_queue *queue) {
     uint64_t expires_ms = queue->terms->expires_ms;
     return expires_ms <= AMQP_EXPIRATION_MS_MAX && queue_is_unused(queue) &&
            rt_list_is_empty(&queue->gets) &&
-           amqp_queue_await(queue, queue->used_ns + expires_ms * RT_NS_PER_MS);
+           amqp_queue_is_due_or_arm(queue, queue->used_ns + expires_ms * RT_NS_PER_MS);
 }
 
 // Tells the other regions whether the queue is unused here. Returns whether its deletion is due in
@@ -102,7 +102,7 @@ static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     return false;
 }
 
-static void on_end_noted(struct amqp_backlog_op *op, rt_err err) {
+static void on_end_recorded(struct amqp_backlog_op *op, rt_err err) {
     struct amqp_deletion *deletion = rt_container_of(op, struct amqp_deletion, noting);
     deletion->is_noting_end = false;
     amqp_queue_wake(deletion->queue);
@@ -118,7 +118,7 @@ void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bo
     deletion->if_empty = true;
     if (deletion->is_removing_record || !queue->backlog->kind->note_end) return;
     deletion->is_noting_end = true;
-    deletion->noting.done = on_end_noted;
+    deletion->noting.done = on_end_recorded;
     queue->backlog->kind->note_end(queue->backlog, &deletion->noting);
 }
 
@@ -148,13 +148,13 @@ static bool deletion_is_due(struct amqp_queue *queue, bool is_calm) {
 void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
     if (!queue_is_abandoned(queue)) queue->postponed_total = 0;
     const bool is_due =
-        deletion_is_due(queue, is_calm) && amqp_queue_await(queue, queue->spared_until_ns);
+        deletion_is_due(queue, is_calm) && amqp_queue_is_due_or_arm(queue, queue->spared_until_ns);
     if (regions_agree(queue, is_due)) deletion_begin(queue);
 
     struct amqp_deletion *deletion = queue->deletion;
     if (!deletion || deletion->is_noting_end || deletion->is_removing_record) return;
     if (!amqp_dead_letters_have_reached(queue, deletion->dead_total) &&
-        !amqp_queue_await(queue, deletion->deadline_ns))
+        !amqp_queue_is_due_or_arm(queue, deletion->deadline_ns))
         return;
     if (queue->taken.dead && !deletion->is_requested) {
         if (!queue->postponed_total) amqp_taken_keep_dead(queue);

@@ -64,15 +64,15 @@ static bool head_overflows(const struct amqp_queue *queue, const struct amqp_hea
 
 // Takes the head as a dead message. Messages die only as fast as their dead-letter copies are
 // stored, unless a client waits behind them.
-static enum step head_kill(struct amqp_queue *queue, const struct amqp_head *head,
-                           enum amqp_death_reason reason) {
-    bool has_room = amqp_dead_letters_have_room(queue);
+static enum step head_dead_letter(struct amqp_queue *queue, const struct amqp_head *head,
+                                  enum amqp_death_reason reason) {
+    bool has_room = amqp_dead_letters_have_capacity(queue);
     bool is_in_the_way = queue->consumers.with_room || !rt_list_is_empty(&queue->gets);
     if (queue->taken.dead >= DEAD_MAX || (!has_room && !is_in_the_way)) return STEP_BLOCKED;
     if (!amqp_head_may_take(queue, head)) return STEP_READING;
     struct amqp_taken *taken = amqp_head_take(queue, head);
     if (!has_room) amqp_taken_drop_body(taken);
-    amqp_taken_kill(queue, taken, reason);
+    amqp_taken_dead_letter(queue, taken, reason);
     amqp_dead_letters_send(queue);
     return STEP_DONE;
 }
@@ -84,7 +84,7 @@ static void uncovered_expire(struct amqp_queue *queue) {
     for (unsigned i = 0; i < STEPS_MAX; i++) {
         if (amqp_head_find(queue, false, &head) != AMQP_HEAD_FOUND) return;
         if (!head_has_expired(queue, &head, now_ms)) return;
-        if (head_kill(queue, &head, AMQP_DEATH_EXPIRED) != STEP_DONE) return;
+        if (head_dead_letter(queue, &head, AMQP_DEATH_EXPIRED) != STEP_DONE) return;
     }
 }
 
@@ -115,7 +115,7 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
     }
     amqp_queue_count_load(queue, message->body.size);
     queue->totals.redelivered += head->traits.is_redelivered;
-    amqp_attachment_tell(consumer->attachment, &event);
+    amqp_attachment_notify(consumer->attachment, &event);
     amqp_queue_consumer_hold(consumer, taken);
     amqp_queue_consumer_review(consumer);
 }
@@ -147,8 +147,8 @@ static bool may_keep_head(const struct amqp_queue *queue, const struct amqp_head
 
 // Handles a head that no client wants, which was read only for its expiry. If it takes too much
 // memory, it is released and not read again for a while.
-static enum step head_leave(struct amqp_queue *queue, const struct amqp_head *head,
-                            uint64_t now_ms) {
+static enum step head_leave_queued(struct amqp_queue *queue, const struct amqp_head *head,
+                                   uint64_t now_ms) {
     const uint64_t expiry_ms = expiry_ms_of(queue, &head->traits);
     if (expiry_ms != AMQP_NEVER) amqp_queue_wake_after(queue, expiry_ms - now_ms);
     if (queue_seems_too_long(queue) && amqp_queue_counts(queue).unsure) return STEP_READING;
@@ -163,7 +163,7 @@ static bool queue_rests(struct amqp_queue *queue) {
     const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     return counts.ready <= queue->terms->length_max &&
            counts.ready_bytes <= queue->terms->bytes_max &&
-           !amqp_queue_await(queue, queue->rest_end_ns);
+           !amqp_queue_is_due_or_arm(queue, queue->rest_end_ns);
 }
 
 static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
@@ -183,10 +183,11 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
     }
 
     if (head.traits.failures > queue->terms->delivery_limit)
-        return head_kill(queue, &head, AMQP_DEATH_DELIVERY_LIMIT);
-    if (head_has_expired(queue, &head, now_ms)) return head_kill(queue, &head, AMQP_DEATH_EXPIRED);
-    if (head_overflows(queue, &head)) return head_kill(queue, &head, AMQP_DEATH_MAXLEN);
-    if (!is_wanted) return head_leave(queue, &head, now_ms);
+        return head_dead_letter(queue, &head, AMQP_DEATH_DELIVERY_LIMIT);
+    if (head_has_expired(queue, &head, now_ms))
+        return head_dead_letter(queue, &head, AMQP_DEATH_EXPIRED);
+    if (head_overflows(queue, &head)) return head_dead_letter(queue, &head, AMQP_DEATH_MAXLEN);
+    if (!is_wanted) return head_leave_queued(queue, &head, now_ms);
 
     if (!head.message || !amqp_head_may_take(queue, &head)) return STEP_READING;
     if (get && (!queue->consumers.with_room || get->deadline_ns <= amqp_queue_now_ns(queue)))

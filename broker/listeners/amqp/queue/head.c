@@ -74,7 +74,7 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
 bool amqp_head_may_take(struct amqp_queue *queue, const struct amqp_head *head) {
     struct amqp_backlog *backlog = queue->backlog;
     if (head->returned) return true;
-    return amqp_taken_have_room(queue) &&
+    return amqp_taken_have_capacity(queue) &&
            (!backlog->kind->may_take || backlog->kind->may_take(backlog, head->traits.id));
 }
 

@@ -71,7 +71,7 @@ static void on_stored(struct amqp_backlog_op *op, rt_err err) {
 // A rejected message is acknowledged only when its copies are stored, so the flush waits for them.
 static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
     if (!amqp_dead_letters_have_reached(queue, inquiry->dead_total) &&
-        !amqp_queue_await(queue, inquiry->deadline_ns))
+        !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
         return;
     rt_list_remove(&inquiry->link);
     inquiry->op.done = on_stored;
@@ -94,7 +94,8 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     bool if_unused = inquiry->request.deletion.if_unused;
     bool if_empty = inquiry->request.deletion.if_empty;
     if ((if_unused || if_empty) && (queue->grace.end_ns || queue->is_purging)) return;
-    if (if_empty && queue->taken.dead && !amqp_queue_await(queue, inquiry->deadline_ns)) return;
+    if (if_empty && queue->taken.dead && !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
+        return;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     // Without if-unused, if-empty ignores unacknowledged messages, as in RabbitMQ.
     const bool has_unacked = if_unused && queue->taken.held;
@@ -132,7 +133,7 @@ void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
             amqp_inquiry_forget(inquiry);
         else if (kind == AMQP_REQUEST_FLUSH)
             flush_serve(queue, inquiry);
-        else if (!is_calm && !amqp_queue_await(queue, inquiry->deadline_ns))
+        else if (!is_calm && !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
             continue;
         else if (kind == AMQP_REQUEST_PURGE)
             purge_serve(queue, inquiry);

@@ -29,7 +29,7 @@ static void attachments_end(const struct amqp_queue *queue, struct rt_list *atta
     const struct amqp_queue_event ended = {.kind = AMQP_EVENT_ENDED, .result = queue->end};
     rt_list_each_safe (node, attachments) {
         struct amqp_attachment *attachment = rt_container_of(node, struct amqp_attachment, link);
-        amqp_attachment_tell(attachment, &ended);
+        amqp_attachment_notify(attachment, &ended);
         amqp_attachment_leave(attachment);
     }
 }
@@ -65,7 +65,7 @@ static void queue_free(struct amqp_queue *queue) {
         rt_defer(server->loop, server->queues->closed);
 }
 
-static void queue_wind_up(struct amqp_queue *queue) {
+static void queue_end_continue(struct amqp_queue *queue) {
     if (queue->state == AMQP_STATE_ENDING) {
         if (amqp_deletion_is_removing_record(queue) && !queue->server->is_stopping) return;
         queue->state = AMQP_STATE_CLOSING;
@@ -80,22 +80,22 @@ static void queue_wind_up(struct amqp_queue *queue) {
 
 // THE WORK OF A TURN
 
-static void newcomers_welcome(struct amqp_queue *queue) {
+static void newcomers_attach(struct amqp_queue *queue) {
     rt_list_each (node, &queue->newcomers) {
-        amqp_attachment_tell(rt_container_of(node, struct amqp_attachment, link),
-                             &(struct amqp_queue_event){.kind = AMQP_EVENT_ATTACHED});
+        amqp_attachment_notify(rt_container_of(node, struct amqp_attachment, link),
+                               &(struct amqp_queue_event){.kind = AMQP_EVENT_ATTACHED});
     }
     rt_list_splice(&queue->attachments, &queue->newcomers);
 }
 
-static void queue_work(struct amqp_queue *queue) {
+static void queue_advance(struct amqp_queue *queue) {
     if (queue->has_new_terms && queue->backlog->kind->set_terms)
         queue->backlog->kind->set_terms(queue->backlog, queue->terms);
     if (queue->has_new_terms) queue->rest_end_ns = 0;
     queue->has_new_terms = false;
     amqp_taken_forget_withdrawn(queue);
     amqp_taken_restore_dead(queue);
-    newcomers_welcome(queue);
+    newcomers_attach(queue);
     amqp_grace_check(queue);
     amqp_queue_consumers_admit(queue);
     amqp_taken_retry_due(queue);
@@ -104,14 +104,14 @@ static void queue_work(struct amqp_queue *queue) {
     bool is_calm = queue->terms->is_stream || amqp_queue_dispatch(queue);
     amqp_inquiries_serve(queue, is_calm);
     amqp_queue_publishes_decide(queue);
-    amqp_grace_note(queue);
+    amqp_grace_store_notes(queue);
     amqp_deletion_check(queue, is_calm);
     amqp_taken_review(queue);
 }
 
 static void on_turn(struct rt_account_wait *wait) {
     struct amqp_queue *queue = rt_container_of(wait, struct amqp_queue, turn_wait);
-    if (queue->state == AMQP_STATE_OPEN) queue_work(queue);
+    if (queue->state == AMQP_STATE_OPEN) queue_advance(queue);
 }
 
 static void on_work(struct rt_flush *flush) {
@@ -119,10 +119,10 @@ static void on_work(struct rt_flush *flush) {
     struct rt_account *account = queue->tenant->account;
     struct rt_loop *loop = queue->server->loop;
     if (queue->state == AMQP_STATE_OPENING) return;
-    if (queue->state != AMQP_STATE_OPEN) return queue_wind_up(queue);
+    if (queue->state != AMQP_STATE_OPEN) return queue_end_continue(queue);
     if (!rt_account_work_begin(account, loop))
         return rt_account_await_turn(account, loop, &queue->turn_wait, on_turn);
-    queue_work(queue);
+    queue_advance(queue);
     rt_account_work_end(account, loop);
 }
 
@@ -176,8 +176,8 @@ static void definition_set(struct amqp_queue *queue, const struct amqp_queue_def
     queue->terms = &queue->definition->terms;
 }
 
-static void on_news(struct amqp_queue_watch *watch, enum amqp_queue_news news,
-                    const struct amqp_queue_definition *record) {
+static void on_record_changed(struct amqp_queue_watch *watch, enum amqp_queue_news news,
+                              const struct amqp_queue_definition *record) {
     struct amqp_queue *queue = rt_container_of(watch, struct amqp_queue, watch);
     if (news != AMQP_NEWS_TERMS) {
         queue->is_record_gone |= news == AMQP_NEWS_DELETED;
@@ -240,7 +240,7 @@ struct amqp_queue *amqp_queue_start(struct amqp_server *server,
     queue->publishes.copy_wait.wake = &queue->work;
     queue->hold.opened = on_vhost_opened;
     queue->sync.done = on_synced;
-    queue->watch.told = on_news;
+    queue->watch.told = on_record_changed;
     definition_set(queue, &(struct amqp_queue_definition){.address = *address});
     rt_flush_init(&queue->work, on_work, "amqp.queue");
     rt_timer_init(&queue->alarm, server->loop, on_alarm, "amqp.queue.alarm");

@@ -50,8 +50,8 @@ static bool outruns_dropping(const struct amqp_queue *queue) {
 }
 
 // As in RabbitMQ, a quorum queue still accepts the message that takes it over its limit.
-static bool has_room(const struct amqp_queue_terms *terms, uint64_t length, uint64_t bytes,
-                     size_t size) {
+static bool is_within_limits(const struct amqp_queue_terms *terms, uint64_t length, uint64_t bytes,
+                             size_t size) {
     return terms->is_quorum ? length <= terms->length_max && bytes <= terms->bytes_max
                             : length < terms->length_max && bytes + size <= terms->bytes_max;
 }
@@ -74,12 +74,12 @@ static enum verdict verdict_of(const struct amqp_queue *queue, const struct amqp
         length += queue->taken.dead;
         bytes += queue->taken.dead_bytes;
     }
-    if (has_room(terms, length, bytes, size)) {
+    if (is_within_limits(terms, length, bytes, size)) {
         struct amqp_backlog *backlog = queue->backlog;
         const bool waits = backlog->kind->awaits_count && backlog->kind->awaits_count(backlog);
         return waits ? VERDICT_WAIT : VERDICT_APPEND;
     }
-    may_shrink |= has_room(terms, length - counts.unsure, bytes, size);
+    may_shrink |= is_within_limits(terms, length - counts.unsure, bytes, size);
     return may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
 }
 
@@ -93,7 +93,8 @@ static void answers_send(struct amqp_queue *queue) {
     rt_list_each_safe (node, &queue->publishes.unanswered) {
         struct publish *publish = rt_container_of(node, struct publish, link);
         if (publish->is_appending) return;
-        if (publish->passing.attempt && !amqp_queue_await(queue, publish->passing_end_ns)) return;
+        if (publish->passing.attempt && !amqp_queue_is_due_or_arm(queue, publish->passing_end_ns))
+            return;
         amqp_passing_abandon(&publish->passing);
         if (publish->passing.is_stored) publish->result = AMQP_QUEUE_OK;
         queue->totals.published += publish->result == AMQP_QUEUE_OK;

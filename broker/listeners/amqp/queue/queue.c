@@ -12,7 +12,7 @@ uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue) {
     return rt_machine_wall_ns(rt_loop_machine(queue->server->loop)) / RT_NS_PER_MS;
 }
 
-bool amqp_queue_await(struct amqp_queue *queue, uint64_t deadline_ns) {
+bool amqp_queue_is_due_or_arm(struct amqp_queue *queue, uint64_t deadline_ns) {
     if (deadline_ns <= amqp_queue_now_ns(queue)) return true;
     if (!rt_timer_is_armed(&queue->alarm) || deadline_ns < queue->alarm_ns) {
         queue->alarm_ns = deadline_ns;
@@ -24,7 +24,7 @@ bool amqp_queue_await(struct amqp_queue *queue, uint64_t deadline_ns) {
 void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms) {
     assert(delay_ms);
     if (delay_ms > ALARM_MS_MAX) delay_ms = ALARM_MS_MAX;
-    amqp_queue_await(queue, amqp_queue_now_ns(queue) + delay_ms * RT_NS_PER_MS);
+    amqp_queue_is_due_or_arm(queue, amqp_queue_now_ns(queue) + delay_ms * RT_NS_PER_MS);
 }
 
 static void on_memory(struct rt_account_wait *wait) {
@@ -61,8 +61,8 @@ uint32_t amqp_delivery_cost(const struct amqp_message *message) {
                       message->properties.size + message->deaths.size + message->body.size);
 }
 
-void amqp_attachment_tell(const struct amqp_attachment *attachment,
-                          const struct amqp_queue_event *event) {
+void amqp_attachment_notify(const struct amqp_attachment *attachment,
+                            const struct amqp_queue_event *event) {
     if (attachment->on_event) attachment->on_event(attachment->context, event);
 }
 
@@ -79,7 +79,7 @@ struct amqp_asker amqp_asker_of(struct amqp_attachment *attachment, uint64_t ser
 void amqp_asker_answer_with(struct amqp_asker asker, struct amqp_queue_event answer) {
     answer.kind = AMQP_EVENT_ANSWER;
     answer.serial = asker.serial;
-    if (asker.serial) amqp_attachment_tell(asker.attachment, &answer);
+    if (asker.serial) amqp_attachment_notify(asker.attachment, &answer);
     amqp_attachment_drop(asker.attachment);
 }
 

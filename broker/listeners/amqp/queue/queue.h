@@ -157,7 +157,7 @@ uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);
 // The queue keeps only its earliest alarm, so each run of its work asks again.
 void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms);
 // Returns whether the loop's time has reached the deadline, and sets the alarm if it has not.
-bool amqp_queue_await(struct amqp_queue *queue, uint64_t deadline_ns);
+bool amqp_queue_is_due_or_arm(struct amqp_queue *queue, uint64_t deadline_ns);
 // Returns whether the tenant has memory to read a body. If not, the queue is woken once it has.
 bool amqp_queue_may_read(struct amqp_queue *queue);
 // Begins to end the queue. The first result counts, but AMQP_QUEUE_DELETED replaces any other.
@@ -167,8 +167,8 @@ struct amqp_backlog_counts amqp_queue_counts(const struct amqp_queue *queue);
 uint32_t amqp_count_for_client(uint64_t count);
 uint32_t amqp_delivery_cost(const struct amqp_message *message);
 
-void amqp_attachment_tell(const struct amqp_attachment *attachment,
-                          const struct amqp_queue_event *event);
+void amqp_attachment_notify(const struct amqp_attachment *attachment,
+                            const struct amqp_queue_event *event);
 void amqp_attachment_drop(struct amqp_attachment *attachment);
 
 struct amqp_asker amqp_asker_of(struct amqp_attachment *attachment, uint64_t serial);

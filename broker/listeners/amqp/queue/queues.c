@@ -30,7 +30,7 @@ static void credit_add(int64_t *credit, int64_t more) {
 static void on_consume(struct amqp_queue_consumer *consumer,
                        const struct amqp_queue_request *request) {
     const bool is_stream = consumer->attachment->queue->terms->is_stream;
-    (is_stream ? amqp_reader_apply : amqp_queue_consumer_apply)(consumer, request);
+    (is_stream ? amqp_reader_subscribe : amqp_queue_consumer_subscribe)(consumer, request);
 }
 
 static void on_credit(struct amqp_queue_consumer *consumer,

@@ -10,8 +10,8 @@ static void on_replay_changed(void *context) {
 }
 
 // A consumer whose link was broken begins anew, since deliveries may have been lost.
-void amqp_reader_apply(struct amqp_queue_consumer *consumer,
-                       const struct amqp_queue_request *consume) {
+void amqp_reader_subscribe(struct amqp_queue_consumer *consumer,
+                           const struct amqp_queue_request *consume) {
     struct amqp_queue *queue = consumer->attachment->queue;
     amqp_queue_consumer_cancel(consumer);
     consumer->serial = consume->serial;
@@ -45,7 +45,8 @@ static void applicant_admit(struct amqp_queue_consumer *consumer) {
     if (!broker_replay_place(consumer->replay, &place)) return;
     const struct amqp_queue_event placed = {
         .kind = AMQP_EVENT_PLACED, .consumer = consumer->id, .delivery.id.low = place.value};
-    if (place.origin == BROKER_REPLAY_REACHED) amqp_attachment_tell(consumer->attachment, &placed);
+    if (place.origin == BROKER_REPLAY_REACHED)
+        amqp_attachment_notify(consumer->attachment, &placed);
     amqp_queue_consumer_decide(consumer);
     amqp_queue_consumer_review(consumer);
 }
@@ -65,7 +66,7 @@ static void message_deliver(struct amqp_queue *queue, struct amqp_queue_consumer
     if (!consumer->lost_count++) consumer->busy_ns = amqp_queue_now_ns(queue);
     queue->totals.delivered++;
     queue->totals.redelivered += may_be_copy;
-    amqp_attachment_tell(consumer->attachment, &event);
+    amqp_attachment_notify(consumer->attachment, &event);
     amqp_message_drop(message);
     amqp_queue_consumer_review(consumer);
 }

@@ -6,8 +6,8 @@
 #include "broker/listeners/amqp/queue/consumers.h"
 
 // For a stream, these replace the corresponding functions of consumers.h.
-void amqp_reader_apply(struct amqp_queue_consumer *consumer,
-                       const struct amqp_queue_request *consume);
+void amqp_reader_subscribe(struct amqp_queue_consumer *consumer,
+                           const struct amqp_queue_request *consume);
 void amqp_reader_settle(struct amqp_queue_consumer *consumer, struct amqp_message_id id,
                         enum amqp_outcome outcome);
 // Admits the new consumers whose start position is known, and delivers messages.

@@ -210,7 +210,7 @@ void amqp_taken_drop_body(struct amqp_taken *taken) {
 
 // MEMORY
 
-bool amqp_taken_have_room(struct amqp_queue *queue) {
+bool amqp_taken_have_capacity(struct amqp_queue *queue) {
     const struct rt_budget *state = queue->tenant->budgets[AMQP_POOL_STATE];
     const size_t count = HASH_COUNT(queue->taken.by_id);
     if (count < TAKEN_MIN || !rt_budget_is_tight(state)) return true;
@@ -233,7 +233,8 @@ void amqp_taken_review(struct amqp_queue *queue) {
     amqp_tenant_recharge(queue->tenant, AMQP_POOL_STATE, &queue->charged_bytes[AMQP_POOL_STATE],
                          HASH_COUNT(queue->taken.by_id) * (size_t)TAKEN_BYTES);
     if (!queue->taken.prefetched.count) return;
-    if (amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT) || amqp_queue_await(queue, idle_ns))
+    if (amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT) ||
+        amqp_queue_is_due_or_arm(queue, idle_ns))
         prefetched_give_back(queue);
 }
 
@@ -262,8 +263,8 @@ static void dead_add(struct amqp_queue *queue, struct amqp_taken *taken,
     queue->taken.unsent_total++;
 }
 
-void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
-                     enum amqp_death_reason reason) {
+void amqp_taken_dead_letter(struct amqp_queue *queue, struct amqp_taken *taken,
+                            enum amqp_death_reason reason) {
     uint64_t *const totals[] = {[AMQP_DEATH_REJECTED] = &queue->totals.rejected,
                                 [AMQP_DEATH_EXPIRED] = &queue->totals.expired,
                                 [AMQP_DEATH_MAXLEN] = &queue->totals.overflowed,
@@ -324,7 +325,7 @@ static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
     if (traits->failures < INT32_MAX)
         amqp_taken_raise_failures(queue, traits->id, traits->failures + 1);
     if (traits->failures > queue->terms->delivery_limit)
-        return amqp_taken_kill(queue, taken, AMQP_DEATH_DELIVERY_LIMIT);
+        return amqp_taken_dead_letter(queue, taken, AMQP_DEATH_DELIVERY_LIMIT);
     uint64_t delay_ms = retry_delay_ms(queue->terms, outcome, traits->failures);
     taken->order =
         delay_ms ? amqp_queue_now_ns(queue) / RT_NS_PER_MS + 1 + delay_ms : ++queue->last_number;
@@ -344,7 +345,7 @@ void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
     case AMQP_OUTCOME_ACK: queue->totals.acked++; return amqp_taken_ack(queue, taken);
     case AMQP_OUTCOME_REQUEUE:
     case AMQP_OUTCOME_FAIL: return taken_requeue(queue, taken, outcome, requeues_to_end(queue));
-    case AMQP_OUTCOME_REJECT: return amqp_taken_kill(queue, taken, AMQP_DEATH_REJECTED);
+    case AMQP_OUTCOME_REJECT: return amqp_taken_dead_letter(queue, taken, AMQP_DEATH_REJECTED);
     case AMQP_OUTCOME_RELEASE:
         if (taken->is_missing) return amqp_taken_ack(queue, taken);
         return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
@@ -362,7 +363,7 @@ void amqp_taken_abandon(struct amqp_queue *queue, struct amqp_taken *taken) {
 void amqp_taken_retry_due(struct amqp_queue *queue) {
     struct amqp_taken *taken;
     while ((taken = amqp_taken_first(&queue->taken.resting)) &&
-           amqp_queue_await(queue, taken->order * RT_NS_PER_MS)) {
+           amqp_queue_is_due_or_arm(queue, taken->order * RT_NS_PER_MS)) {
         amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
         taken->order = ++queue->last_number;
         amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);

@@ -76,7 +76,7 @@ void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum am
 void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken);
 void amqp_taken_drop_body(struct amqp_taken *taken);
 // Returns whether the tenant has memory for one more taken message. Otherwise the alarm is set.
-bool amqp_taken_have_room(struct amqp_queue *queue);
+bool amqp_taken_have_capacity(struct amqp_queue *queue);
 // Ends the work of a turn: charges the tenant, and gives back bodies that no client takes.
 void amqp_taken_review(struct amqp_queue *queue);
 // Raises the failure count of a quorum queue's message, taken or not, to at least `count`.
@@ -99,8 +99,8 @@ static inline bool amqp_taken_may_park(const struct amqp_queue *queue,
 
 // These four may free the message.
 void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken);
-void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
-                     enum amqp_death_reason reason);
+void amqp_taken_dead_letter(struct amqp_queue *queue, struct amqp_taken *taken,
+                            enum amqp_death_reason reason);
 void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
                        enum amqp_outcome outcome);
 // Called when the channel of the message's holder has closed.

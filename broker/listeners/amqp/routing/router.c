@@ -347,7 +347,7 @@ static void node_activate(const struct search *search, struct router_node *node)
 }
 
 // Returns the nodes that were activated since the last call.
-static void *const *active_nodes_take(const struct search *search, size_t *count) {
+static void *const *active_nodes_advance(const struct search *search, size_t *count) {
     struct amqp_matches *matches = search->matches;
     struct rt_buf spare = matches->active;
     matches->active = matches->following;
@@ -362,7 +362,7 @@ static void topic_match(const struct search *search, struct rt_bytes key) {
     struct rt_bytes text;
     size_t count;
     node_activate(search, search->router->root);
-    void *const *nodes = active_nodes_take(search, &count);
+    void *const *nodes = active_nodes_advance(search, &count);
     for (size_t at = 0; count && word_next(key, &at, &text);) {
         search->matches->steps_left -= (int64_t)count + 1;
         if (search->matches->steps_left < 0) return;
@@ -373,12 +373,12 @@ static void topic_match(const struct search *search, struct rt_bytes key) {
             node_activate(search, node->one_word);
             node_activate(search, child_find(node, word));
         }
-        nodes = active_nodes_take(search, &count);
+        nodes = active_nodes_advance(search, &count);
     }
     for (size_t i = 0; i < count; i++) node_report(search, nodes[i]);
 }
 
-static void search_run(const struct search *search, const struct amqp_message *message) {
+static void search_match(const struct search *search, const struct amqp_message *message) {
     enum amqp_router_kind kind = search->router->kind;
     struct rt_bytes key;
     if (kind == AMQP_ROUTER_FANOUT) return node_report(search, search->router->root);
@@ -398,7 +398,7 @@ void amqp_router_match(struct amqp_router *router, const struct amqp_message *me
                        struct amqp_matches *matches) {
     const struct search search = {router, matches, ++router->stamp};
     rt_buf_clear(&matches->found);
-    if (router->root) search_run(&search, message);
+    if (router->root) search_match(&search, message);
     matches->targets = pointers_of(&matches->found, &matches->count);
 }
 

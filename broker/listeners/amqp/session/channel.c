@@ -6,7 +6,7 @@
 
 enum { ATTEMPTS_MAX = 100 };
 
-void amqp_channel_become(struct amqp_channel *channel, enum amqp_channel_state state) {
+void amqp_channel_set_state(struct amqp_channel *channel, enum amqp_channel_state state) {
     int more = (state == AMQP_CHANNEL_OPEN) - (channel->state == AMQP_CHANNEL_OPEN);
     channel->state = state;
     channel->conn->open_channels += (size_t)more;
@@ -30,7 +30,7 @@ void amqp_channel_refuse(struct amqp_channel *channel, const struct proto_amqp_e
     amqp_output_method(conn, channel->number,
                        AMQP_METHOD(PROTO_AMQP_CHANNEL_CLOSE, .code = (uint16_t)error->code,
                                    .text = rt_bytes_of(error->text), .cause = channel->method_id));
-    amqp_channel_become(channel, AMQP_CHANNEL_CLOSING);
+    amqp_channel_set_state(channel, AMQP_CHANNEL_CLOSING);
     channel->next = NULL;
 }
 

@@ -7,7 +7,7 @@
 
 #include "broker/listeners/amqp/session/conn.h"
 
-void amqp_channel_become(struct amqp_channel *channel, enum amqp_channel_state state);
+void amqp_channel_set_state(struct amqp_channel *channel, enum amqp_channel_state state);
 // Sends the reply unless the request has `nowait`.
 void amqp_channel_reply(struct amqp_channel *channel, const struct proto_amqp_method *request,
                         const struct proto_amqp_method *reply);

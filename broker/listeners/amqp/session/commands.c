@@ -25,19 +25,19 @@ static void do_open(struct amqp_channel *channel, const struct proto_amqp_method
         return amqp_channel_fail(channel, PROTO_AMQP_RESOURCE_ERROR, "%s",
                                  broker_role_memory_used_up);
     channel->use = (struct amqp_channel_use){0};
-    amqp_channel_become(channel, AMQP_CHANNEL_OPEN);
+    amqp_channel_set_state(channel, AMQP_CHANNEL_OPEN);
     amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_CHANNEL_OPEN_OK));
 }
 
-static void channel_let_go(struct amqp_channel *channel) {
+static void channel_release(struct amqp_channel *channel) {
     amqp_transaction_clear(channel);
     amqp_subscribers_close(channel);
 }
 
 // Whether the publishes are stored, the consumers are gone and their messages are requeued.
-static bool channel_has_wound_up(struct amqp_channel *channel, amqp_step_fn *again) {
+static bool channel_try_finish(struct amqp_channel *channel, amqp_step_fn *again) {
     bool is_heard = channel->conn->state < AMQP_CONN_CLOSING && !channel->conn->net.is_closed;
-    channel_let_go(channel);
+    channel_release(channel);
     if (is_heard && !amqp_confirms_have_arrived(channel, again)) return false;
     amqp_confirms_abandon(channel);
     if (channel->closing_subscribers) {
@@ -51,8 +51,8 @@ static bool channel_has_wound_up(struct amqp_channel *channel, amqp_step_fn *aga
 }
 
 static void do_close(struct amqp_channel *channel, const struct proto_amqp_method *method) {
-    if (!channel_has_wound_up(channel, do_close)) return;
-    amqp_channel_become(channel, AMQP_CHANNEL_CLOSED);
+    if (!channel_try_finish(channel, do_close)) return;
+    amqp_channel_set_state(channel, AMQP_CHANNEL_CLOSED);
     if (method->id == PROTO_AMQP_CHANNEL_CLOSE)
         amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_CHANNEL_CLOSE_OK));
 }
@@ -142,7 +142,7 @@ bool amqp_commands_decode(struct amqp_conn *conn, struct rt_bytes payload,
 }
 
 // Runs the next step of the command, and returns whether the command is over.
-static bool command_step(struct amqp_channel *channel, const struct amqp_command *command) {
+static bool command_advance(struct amqp_channel *channel, const struct amqp_command *command) {
     amqp_step_fn *step = channel->next ? channel->next : command_begin;
     struct proto_amqp_method method;
     channel->next = NULL;
@@ -167,7 +167,7 @@ static void bytes_move(struct rt_writer *w, struct rt_bytes *bytes) {
 
 void amqp_commands_submit(struct amqp_channel *channel, struct amqp_command command) {
     command.number = ++channel->command_count;
-    if (rt_list_is_empty(&channel->commands) && command_step(channel, &command)) return;
+    if (rt_list_is_empty(&channel->commands) && command_advance(channel, &command)) return;
     const size_t size = command_size(&command) - (command.body.slab ? command.body.size : 0);
     struct rt_bytes body = rt_slice_bytes(command.body);
     amqp_pressure_charge(channel->conn, AMQP_MEMORY_WAITING, command_size(&command));
@@ -188,7 +188,7 @@ static void commands_run(struct amqp_channel *channel) {
         if (++count > COMMANDS_A_TURN ||
             (count % COMMANDS_UNTIMED == 0 && amqp_conn_should_yield(channel->conn)))
             return amqp_channel_wake(channel);
-        if (channel->awaited || !command_step(channel, command)) return;
+        if (channel->awaited || !command_advance(channel, command)) return;
         amqp_pressure_release(channel->conn, AMQP_MEMORY_WAITING, command_size(command));
         rt_list_remove(node);
         rt_slice_drop(&command->body);
@@ -198,7 +198,7 @@ static void commands_run(struct amqp_channel *channel) {
 
 // THE STRUCT OF A CHANNEL
 
-struct amqp_channel *amqp_commands_channel(struct amqp_conn *conn, uint16_t number) {
+struct amqp_channel *amqp_commands_channel_ensure(struct amqp_conn *conn, uint16_t number) {
     struct amqp_channel *channel = conn->recent_channel;
     if (channel && channel->number == number) return channel;
     unsigned hash = amqp_conn_hash(conn, RT_BYTES(&number, sizeof(number)));
@@ -219,7 +219,7 @@ struct amqp_channel *amqp_commands_channel(struct amqp_conn *conn, uint16_t numb
 
 static void channel_free(struct amqp_channel *channel) {
     struct amqp_conn *conn = channel->conn;
-    if (channel->state == AMQP_CHANNEL_OPEN) amqp_channel_become(channel, AMQP_CHANNEL_CLOSED);
+    if (channel->state == AMQP_CHANNEL_OPEN) amqp_channel_set_state(channel, AMQP_CHANNEL_CLOSED);
     amqp_pressure_clear_incoming(channel);
     broker_principal_release(&conn->principal, CHANNEL_BYTES);
     rt_buf_fini(&channel->incoming.bytes);
@@ -232,11 +232,11 @@ static void channel_free(struct amqp_channel *channel) {
 void amqp_commands_continue(struct amqp_channel *channel) {
     amqp_confirms_flush(channel);
     commands_run(channel);
-    if (!amqp_channel_is_open(channel)) channel_let_go(channel);
+    if (!amqp_channel_is_open(channel)) channel_release(channel);
     if (channel->needs_credit) amqp_subscribers_give_credit(channel);
     if (channel->awaited || !rt_list_is_empty(&channel->commands)) return;
     bool is_unused =
         channel->state == AMQP_CHANNEL_CLOSED && channel->incoming.expects == AMQP_EXPECTS_METHOD;
-    if ((is_unused || channel->conn->state > AMQP_CONN_OPEN) && channel_has_wound_up(channel, NULL))
+    if ((is_unused || channel->conn->state > AMQP_CONN_OPEN) && channel_try_finish(channel, NULL))
         channel_free(channel);
 }

@@ -5,7 +5,7 @@
 
 #include "broker/listeners/amqp/session/channel.h"
 
-struct amqp_channel *amqp_commands_channel(struct amqp_conn *conn, uint16_t number);
+struct amqp_channel *amqp_commands_channel_ensure(struct amqp_conn *conn, uint16_t number);
 // Runs the command now, or copies it for later.
 void amqp_commands_submit(struct amqp_channel *channel, struct amqp_command command);
 // Goes on with a channel that was woken. This may free it.

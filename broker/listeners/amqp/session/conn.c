@@ -31,7 +31,7 @@ void amqp_conn_check_by(struct amqp_conn *conn, uint64_t deadline_ns) {
     rt_timer_at(&conn->timer, deadline_ns);
 }
 
-void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64_t limit_ms) {
+void amqp_conn_set_state(struct amqp_conn *conn, enum amqp_conn_state state, uint64_t limit_ms) {
     assert(state >= conn->state);
     conn->state = state;
     conn->state_deadline_ns =
@@ -67,7 +67,7 @@ void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason) {
         amqp_output_method(conn, 0, AMQP_METHOD(PROTO_AMQP_CONNECTION_CLOSE_OK));
     conn->owes_close_ok = false;
     if (!conn->net.is_closed && !lingers) rt_conn_finish(&conn->net.stream);
-    amqp_conn_become(conn, AMQP_CONN_CLOSING, CLOSE_MS);
+    amqp_conn_set_state(conn, AMQP_CONN_CLOSING, CLOSE_MS);
 }
 
 // The socket stays open until close-ok, since closing it with unread input could keep the error
@@ -85,7 +85,7 @@ void amqp_conn_refuse(struct amqp_conn *conn, uint32_t cause,
                        AMQP_METHOD(PROTO_AMQP_CONNECTION_CLOSE, .code = (uint16_t)error->code,
                                    .text = rt_bytes_of(error->text), .cause = cause));
     if (conn->owes_close_ok) return amqp_conn_hang_up(conn, NULL);
-    amqp_conn_become(conn, AMQP_CONN_CLOSING, is_brief ? BRIEF_CLOSE_MS : CLOSE_MS);
+    amqp_conn_set_state(conn, AMQP_CONN_CLOSING, is_brief ? BRIEF_CLOSE_MS : CLOSE_MS);
 }
 
 void amqp_conn_fail(struct amqp_conn *conn, uint32_t cause, enum proto_amqp_code code,

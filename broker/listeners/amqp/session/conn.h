@@ -11,7 +11,7 @@ void amqp_channel_wake(struct amqp_channel *channel);
 // Makes the connection's timer fire no later than `deadline_ns`.
 void amqp_conn_check_by(struct amqp_conn *conn, uint64_t deadline_ns);
 // `limit_ms` is the time that the state may last, or AMQP_NEVER.
-void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64_t limit_ms);
+void amqp_conn_set_state(struct amqp_conn *conn, enum amqp_conn_state state, uint64_t limit_ms);
 // Whether the connection's tenant has used up its time in this turn.
 bool amqp_conn_should_yield(const struct amqp_conn *conn);
 // Returns the uthash value of a key that a client chose.

@@ -24,7 +24,7 @@ void amqp_do_qos(struct amqp_channel *channel, const struct proto_amqp_method *m
 }
 
 // Makes the command wait for a queue's reply about the subscriber. `done` must end by calling
-// answer_take.
+// answer_record.
 static struct amqp_completion answer_await(struct amqp_subscriber *subscriber,
                                            void (*done)(void *, uint64_t,
                                                         const struct amqp_queue_event *),
@@ -34,7 +34,8 @@ static struct amqp_completion answer_await(struct amqp_subscriber *subscriber,
     return (struct amqp_completion){.done = done, .context = subscriber};
 }
 
-static void answer_take(struct amqp_subscriber *subscriber, const struct amqp_queue_event *answer) {
+static void answer_record(struct amqp_subscriber *subscriber,
+                          const struct amqp_queue_event *answer) {
     subscriber->channel->answer.result = answer->result;
     amqp_channel_resume(subscriber->channel);
     amqp_subscriber_unref(subscriber);
@@ -55,7 +56,7 @@ static void on_consuming(void *context, uint64_t nowait, const struct amqp_queue
         amqp_subscriber_retire(subscriber);
     else if (!nowait && amqp_channel_is_open(subscriber->channel))
         consume_ok_write(subscriber);
-    answer_take(subscriber, answer);
+    answer_record(subscriber, answer);
 }
 
 static void consume_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -200,7 +201,7 @@ static void on_cancelled(void *context, uint64_t cookie, const struct amqp_queue
         subscriber->queue->is_auto_delete &&
         amqp_queue_find(channel->conn->hold.vhost, subscriber->queue->address.name);
     amqp_subscriber_retire(subscriber);
-    answer_take(subscriber, answer);
+    answer_record(subscriber, answer);
 }
 
 void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -215,14 +216,15 @@ void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method
 
 // GET
 
-static void on_gotten(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_get_result(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
     struct amqp_subscriber *subscriber = context;
     (void)cookie;
     if (subscriber->awaits_memory && subscriber->channel->next)
         subscriber->channel->next = amqp_do_get;
     subscriber->awaits_memory = false;
-    (answer->result == AMQP_QUEUE_DELETED ? amqp_subscriber_retire : amqp_subscriber_tidy)(context);
-    answer_take(context, answer);
+    (answer->result == AMQP_QUEUE_DELETED ? amqp_subscriber_retire
+                                          : amqp_subscriber_close_if_idle)(context);
+    answer_record(context, answer);
 }
 
 static void get_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -250,7 +252,7 @@ void amqp_do_get(struct amqp_channel *channel, const struct proto_amqp_method *m
                                  broker_role_memory_used_up);
     struct amqp_subscriber *subscriber = amqp_subscriber_for_get(channel, queue);
     subscriber->no_ack = method->no_ack;
-    amqp_receiver_get(subscriber->receiver, answer_await(subscriber, on_gotten, get_answered));
+    amqp_receiver_get(subscriber->receiver, answer_await(subscriber, on_get_result, get_answered));
 }
 
 // SETTLING
@@ -262,7 +264,7 @@ static void delivery_settle(struct amqp_channel *channel, struct amqp_unacked *i
     if (awaits_commit)
         return rt_buf_append(&channel->uncommitted_acks, RT_BYTES(&settlement, sizeof(settlement)));
     amqp_subscriber_settle(&settlement);
-    amqp_subscriber_tidy(settlement.delivery.subscriber);
+    amqp_subscriber_close_if_idle(settlement.delivery.subscriber);
 }
 
 static enum amqp_outcome outcome_of(const struct proto_amqp_method *method) {

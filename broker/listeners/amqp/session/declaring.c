@@ -72,8 +72,9 @@ void amqp_do_queue_binding(struct amqp_channel *channel, const struct proto_amqp
 
 // QUEUE.DECLARE
 
-static void queue_ask(struct amqp_channel *channel, const struct amqp_queue_definition *queue,
-                      struct amqp_queue_request request, amqp_step_fn *next) {
+static void queue_request_send(struct amqp_channel *channel,
+                               const struct amqp_queue_definition *queue,
+                               struct amqp_queue_request request, amqp_step_fn *next) {
     const struct amqp_destination destination = amqp_destination_of(queue);
     amqp_link_ask(channel->conn->server, &destination, &request,
                   amqp_channel_await_answer(channel, next));
@@ -102,8 +103,9 @@ static void on_declared(struct amqp_change *change) {
     if (queue && queue->is_exclusive) amqp_exclusives_add(channel->conn, queue);
     if (queue && amqp_channel_is_open(channel)) {
         amqp_name_strip(queue->address.name, &channel->use.last_queue);
-        queue_ask(channel, queue, (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE},
-                  declare_answered);
+        queue_request_send(channel, queue,
+                           (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE},
+                           declare_answered);
     }
     amqp_channel_resume(channel);
 }
@@ -156,8 +158,8 @@ void amqp_do_queue_purge(struct amqp_channel *channel, const struct proto_amqp_m
                           "queue.purge not supported by stream queues queue " AMQP_NAMED,
                           AMQP_NAME_IN(channel, queue->address.name));
     else if (queue)
-        queue_ask(channel, queue, (struct amqp_queue_request){.kind = AMQP_REQUEST_PURGE},
-                  purge_answered);
+        queue_request_send(channel, queue, (struct amqp_queue_request){.kind = AMQP_REQUEST_PURGE},
+                           purge_answered);
 }
 
 static void delete_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -189,5 +191,5 @@ void amqp_do_queue_delete(struct amqp_channel *channel, const struct proto_amqp_
         return;
     }
     queue = amqp_channel_find_queue(channel, name, amqp_do_queue_delete);
-    if (queue) queue_ask(channel, queue, request, delete_answered);
+    if (queue) queue_request_send(channel, queue, request, delete_answered);
 }

@@ -43,8 +43,8 @@ static bool is_reserved(struct rt_bytes name) {
            rt_bytes_equal(name, RT_BYTES_LITERAL("BCC"));
 }
 
-static void property_take(const struct proto_mqtt_property *property,
-                          struct proto_amqp_properties *properties, struct rt_buf *headers) {
+static void property_convert(const struct proto_mqtt_property *property,
+                             struct proto_amqp_properties *properties, struct rt_buf *headers) {
     const struct rt_bytes value = property->value;
     const bool is_short = value.size <= AMQP_NAME_MAX;
     struct amqp_name room;
@@ -77,7 +77,7 @@ const struct amqp_message *amqp_message_of_device(struct rt_slab_pool *pool,
     if (source->name.size > AMQP_NAME_MAX) return NULL;
     proto_amqp_put_integer(&headers, "x-mqtt-publish-qos", source->qos);
     for (struct proto_mqtt_property property; proto_mqtt_next_property(&r, &property);)
-        property_take(&property, &properties, &headers);
+        property_convert(&property, &properties, &headers);
     properties.headers = rt_buf_bytes(&headers);
     const uint64_t expiration_ms = (uint64_t)source->expiry_s * 1000;
     if (source->expires && expiration_ms <= AMQP_EXPIRATION_MS_MAX) {
@@ -91,7 +91,7 @@ const struct amqp_message *amqp_message_of_device(struct rt_slab_pool *pool,
         .properties = &properties,
         .body = {.data = source->payload.data, .size = source->payload.size},
         .now_ms = now_ms};
-    const struct amqp_message *message = amqp_message_publish(pool, &publication, &error);
+    const struct amqp_message *message = amqp_message_from_publish(pool, &publication, &error);
     rt_buf_fini(&headers);
     return message;
 }

@@ -77,14 +77,14 @@ struct transfer {
     char role[];
 };
 
-static struct rt_bytes space_of(const struct inlet *inlet) {
+static struct rt_bytes namespace_of(const struct inlet *inlet) {
     return RT_BYTES(inlet->space, inlet->hh.keylen);
 }
 
 static void warn(struct inlet *inlet, const char *event, struct rt_bytes why) {
     if (rt_log_allows(&inlet->devices->log_limit, AMQP_LISTENER))
         rt_log_warn(AMQP_LISTENER, "a message of MQTT %s namespace=%.*s why=%.*s", event,
-                    AMQP_TEXT(space_of(inlet)), AMQP_TEXT(why));
+                    AMQP_TEXT(namespace_of(inlet)), AMQP_TEXT(why));
 }
 
 // Reports that a queue will never get the message. Counts it once, however many queues miss it.
@@ -351,7 +351,7 @@ static void unrouted_route(struct rt_flush *flush) {
     inlet->is_missing = false;
     if (server->is_stopping || rt_timer_is_armed(&inlet->pause)) return;
     if (!inlet->is_open && !is_missing) {
-        if (!inlet->hold.vhost) amqp_vhost_open(&inlet->hold, server, space_of(inlet));
+        if (!inlet->hold.vhost) amqp_vhost_open(&inlet->hold, server, namespace_of(inlet));
         return;
     }
     unsigned count = 0;
@@ -392,7 +392,7 @@ static void on_gone(struct amqp_vhost_hold *hold) {
     rt_container_of(hold, struct inlet, hold)->is_open = false;
 }
 
-static struct inlet *inlet_of(struct broker_topic_exchange *exchange, struct rt_bytes space) {
+static struct inlet *inlet_ensure(struct broker_topic_exchange *exchange, struct rt_bytes space) {
     struct amqp_devices *devices = rt_container_of(exchange, struct amqp_devices, exchange);
     struct inlet *inlet = NULL;
     HASH_FIND(hh, devices->inlets, space.data, space.size, inlet);
@@ -413,13 +413,13 @@ static struct inlet *inlet_of(struct broker_topic_exchange *exchange, struct rt_
 // THE EXCHANGE
 
 static bool exchange_may_route(struct broker_topic_exchange *exchange, struct rt_bytes space) {
-    const struct inlet *inlet = inlet_of(exchange, space);
+    const struct inlet *inlet = inlet_ensure(exchange, space);
     return !inlet->is_open || inlet_has_routes(inlet);
 }
 
 static bool exchange_is_congested(struct broker_topic_exchange *exchange, struct rt_bytes space,
                                   const struct broker_exchange_message *source) {
-    struct inlet *inlet = inlet_of(exchange, space);
+    struct inlet *inlet = inlet_ensure(exchange, space);
     if (!inlet->stalls || !inlet->is_open) return false;
     const struct amqp_message *message =
         amqp_message_of_device(rt_loop_slabs(inlet->devices->server->loop), source, 0);
@@ -441,7 +441,7 @@ static bool exchange_is_congested(struct broker_topic_exchange *exchange, struct
 static void exchange_publish(struct broker_topic_exchange *exchange, struct rt_bytes space,
                              const struct broker_exchange_message *message,
                              struct broker_exchange_call *call) {
-    struct inlet *inlet = inlet_of(exchange, space);
+    struct inlet *inlet = inlet_ensure(exchange, space);
     const struct amqp_server *server = inlet->devices->server;
     struct transfer *transfer = call->state =
         rt_alloc_zero(1, sizeof(*transfer) + message->role.size + 1 + message->data_topic.size);

@@ -9,8 +9,8 @@ struct amqp_exclusive {
     struct amqp_change deletion;
 };
 
-static void on_news(struct amqp_queue_watch *watch, enum amqp_queue_news news,
-                    const struct amqp_queue_definition *queue) {
+static void on_queue_changed(struct amqp_queue_watch *watch, enum amqp_queue_news news,
+                             const struct amqp_queue_definition *queue) {
     struct amqp_exclusive *exclusive = rt_container_of(watch, struct amqp_exclusive, watch);
     if (news == AMQP_NEWS_TERMS) return;
     if (news == AMQP_NEWS_LOST)
@@ -37,7 +37,7 @@ void amqp_exclusives_add(struct amqp_conn *conn, const struct amqp_queue_definit
     *exclusive = (struct amqp_exclusive){.id = queue->address.id,
                                          .conn = conn,
                                          .queue = queue,
-                                         .watch.told = on_news,
+                                         .watch.told = on_queue_changed,
                                          .deletion.done = on_deleted};
     HASH_ADD(hh, conn->exclusives, id, sizeof(uint64_t), exclusive);
     amqp_queue_watch_start(&exclusive->watch, queue);

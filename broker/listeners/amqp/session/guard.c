@@ -156,8 +156,8 @@ static bool is_ruled(const struct amqp_guard *guard) {
 
 // Checks access to a queue's x-pulsar-topic. The grant to produce covers the whole namespace, but a
 // subscription has rights of its own.
-static bool tie_check(struct amqp_guard *guard, enum broker_operation operation,
-                      struct rt_bytes topic, struct rt_bytes queue) {
+static bool pulsar_topic_check(struct amqp_guard *guard, enum broker_operation operation,
+                               struct rt_bytes topic, struct rt_bytes queue) {
     const bool writes = operation == BROKER_OP_WRITE;
     if (!topic.size) return true;
     if (!topic_check(guard, writes ? BROKER_OP_WRITE : BROKER_OP_READ, topic)) return false;
@@ -174,7 +174,7 @@ bool amqp_guard_storage(struct amqp_guard *guard, enum broker_operation operatio
                         const struct amqp_queue_definition *queue) {
     return broker_principal_needs_no_grants(guard->principal) ||
            (topic_check(guard, operation, queue->topic) &&
-            tie_check(guard, operation, queue->terms.pulsar_topic, queue->address.name));
+            pulsar_topic_check(guard, operation, queue->terms.pulsar_topic, queue->address.name));
 }
 
 static bool origin_check(void *context, struct rt_bytes name) {
@@ -185,14 +185,14 @@ static bool origin_check(void *context, struct rt_bytes name) {
            topic_check(guard, BROKER_OP_READ, queue->terms.pulsar_topic);
 }
 
-static bool tie_origin_check(void *guard, struct rt_bytes topic) {
+static bool topic_origin_check(void *guard, struct rt_bytes topic) {
     return topic_check(guard, BROKER_OP_READ, topic);
 }
 
 bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *message) {
     return !message->deaths.size || !amqp_guard_limits_topics(guard, BROKER_OP_READ) ||
            (amqp_message_origins_pass(message, origin_check, guard) &&
-            amqp_message_topics_pass(message, tie_origin_check, guard));
+            amqp_message_topics_pass(message, topic_origin_check, guard));
 }
 
 // WHERE DEAD LETTERS MAY GO
@@ -208,7 +208,7 @@ static bool all_queues_check(struct amqp_guard *guard, enum broker_operation ope
 
 // Checks the queues that an exchange can reach with any key. Behind another exchange, every queue
 // counts as reached.
-static bool reach_check(struct amqp_guard *guard, struct rt_bytes name) {
+static bool destinations_check(struct amqp_guard *guard, struct rt_bytes name) {
     const struct amqp_exchange *exchange = amqp_exchange_find(guard->vhost, name);
     struct rt_bytes alternate;
     if (!exchange || (!is_ruled(guard) && !amqp_guard_limits_topics(guard, BROKER_OP_WRITE)))
@@ -226,7 +226,7 @@ static bool reach_check(struct amqp_guard *guard, struct rt_bytes name) {
     return true;
 }
 
-static bool queue_reach_check(struct amqp_guard *guard, struct rt_bytes name) {
+static bool queue_write_check(struct amqp_guard *guard, struct rt_bytes name) {
     const struct amqp_queue_definition *queue = amqp_queue_find(guard->vhost, name);
     return queue ? amqp_guard_storage(guard, BROKER_OP_WRITE, queue)
                  : queue_topic_check(guard, BROKER_OP_WRITE, name);
@@ -236,7 +236,8 @@ static bool queue_reach_check(struct amqp_guard *guard, struct rt_bytes name) {
 
 // Whether the argument `name` is unchanged. As in RabbitMQ, redeclaring an object needs no right to
 // the exchange that it names.
-static bool is_repeated(struct rt_bytes former, struct rt_bytes arguments, const char *name) {
+static bool is_argument_unchanged(struct rt_bytes former, struct rt_bytes arguments,
+                                  const char *name) {
     struct rt_bytes had = {0}, has = {0};
     return proto_amqp_find_string(former, name, &had) ==
                proto_amqp_find_string(arguments, name, &has) &&
@@ -252,18 +253,18 @@ static bool dead_letters_check(struct amqp_guard *guard, struct rt_bytes name,
     // Checks the key as a queue name, since a policy may add the default exchange.
     if (!proto_amqp_find_string(arguments, exchange_argument, &exchange))
         return !proto_amqp_find_string(arguments, key_argument, &key) ||
-               queue_reach_check(guard, key);
+               queue_write_check(guard, key);
     if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_CONFIGURE, name, BOTH_RIGHTS)) return false;
-    if (former && is_repeated(former->arguments, arguments, exchange_argument) &&
-        is_repeated(former->arguments, arguments, key_argument))
+    if (former && is_argument_unchanged(former->arguments, arguments, exchange_argument) &&
+        is_argument_unchanged(former->arguments, arguments, key_argument))
         return true;
     if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_READ, name, 0) ||
         !name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_WRITE, exchange, 0) ||
         !queue_topic_check(guard, BROKER_OP_READ, name))
         return false;
     if (exchange.size || !proto_amqp_find_string(arguments, key_argument, &key))
-        return reach_check(guard, exchange);
-    return queue_reach_check(guard, key);
+        return destinations_check(guard, exchange);
+    return queue_write_check(guard, key);
 }
 
 static bool queue_declare_check(struct amqp_guard *guard, struct rt_bytes name,
@@ -281,8 +282,8 @@ static bool queue_declare_check(struct amqp_guard *guard, struct rt_bytes name,
     amqp_pulsar_topic_complete(amqp_vhost_space(guard->vhost), given, &topic);
     if (!amqp_name_strip(request->name, &(struct amqp_name){0}).size)
         name.size = 0;  // any subscription
-    const bool may = tie_check(guard, BROKER_OP_READ, rt_buf_bytes(&topic), name) &&
-                     tie_check(guard, BROKER_OP_WRITE, rt_buf_bytes(&topic), name);
+    const bool may = pulsar_topic_check(guard, BROKER_OP_READ, rt_buf_bytes(&topic), name) &&
+                     pulsar_topic_check(guard, BROKER_OP_WRITE, rt_buf_bytes(&topic), name);
     rt_buf_fini(&topic);
     return may;
 }
@@ -293,11 +294,11 @@ static bool exchange_declare_check(struct amqp_guard *guard, struct rt_bytes nam
     struct rt_bytes alternate;
     if (!name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_CONFIGURE, name, 0)) return false;
     if (!proto_amqp_find_string(arguments, "alternate-exchange", &alternate) ||
-        (former && is_repeated(former->arguments, arguments, "alternate-exchange")))
+        (former && is_argument_unchanged(former->arguments, arguments, "alternate-exchange")))
         return true;
     return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_READ, name, 0) &&
            name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_WRITE, alternate, 0) &&
-           reach_check(guard, alternate);
+           destinations_check(guard, alternate);
 }
 
 static bool binding_check(struct amqp_guard *guard, struct rt_bytes name,
@@ -311,7 +312,8 @@ static bool binding_check(struct amqp_guard *guard, struct rt_bytes name,
     if (has_type_topic(guard, source) && !key_check(guard, BROKER_OP_READ, source, request->key))
         return false;
     if (request->action == AMQP_UNBIND) return true;
-    return request->is_to_exchange ? reach_check(guard, name) : queue_reach_check(guard, name);
+    return request->is_to_exchange ? destinations_check(guard, name)
+                                   : queue_write_check(guard, name);
 }
 
 // A policy with dead-letter or alternate routing needs rights to all queues, since it can lead the

@@ -205,7 +205,7 @@ static void on_vhost(struct amqp_vhost_hold *hold, rt_err err) {
     if (conn->state != AMQP_CONN_OPENS_VHOST) return;
     if (err) return open_refuse(conn, err);
     amqp_output_method(conn, 0, AMQP_METHOD(PROTO_AMQP_CONNECTION_OPEN_OK));
-    amqp_conn_become(conn, AMQP_CONN_OPEN, AMQP_NEVER);
+    amqp_conn_set_state(conn, AMQP_CONN_OPEN, AMQP_NEVER);
 }
 
 static void on_vhost_gone(struct amqp_vhost_hold *hold) {
@@ -249,14 +249,14 @@ static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *meth
         return open_refuse(conn, RT_ENOTFOUND);
     broker_net_conn_logged_in(&conn->net);
     broker_principal_charge_stream(&conn->principal, &conn->net.stream);
-    amqp_conn_become(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_TIMEOUT_MS);
+    amqp_conn_set_state(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_TIMEOUT_MS);
     amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights);
 }
 
 static void do_close(struct amqp_conn *conn) {
     conn->owes_close_ok = true;
     if (conn->state == AMQP_CONN_OPEN)
-        amqp_conn_become(conn, AMQP_CONN_FINISHING, AMQP_NEVER);
+        amqp_conn_set_state(conn, AMQP_CONN_FINISHING, AMQP_NEVER);
     else if (conn->state != AMQP_CONN_FINISHING)
         amqp_conn_hang_up(conn, NULL);
 }

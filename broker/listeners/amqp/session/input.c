@@ -14,7 +14,7 @@ enum {
 
 // CONTENT
 
-static void crowding_refuse(struct amqp_conn *conn) {
+static void large_bodies_refuse(struct amqp_conn *conn) {
     amqp_conn_fail(conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_RESOURCE_ERROR,
                    "too many channels are sending large messages at once");
 }
@@ -27,7 +27,7 @@ static void incoming_keep(struct amqp_channel *channel, struct rt_bytes bytes) {
     size_t of_others = conn->held_bytes[AMQP_MEMORY_INCOMPLETE] - channel->incoming.charged_bytes;
     if (of_others > AMQP_LARGE_BYTES && rt_budget_used(flight) > rt_budget_room(flight) &&
         of_others > rt_budget_room(flight) / CROWDING_DIVISOR)
-        crowding_refuse(conn);
+        large_bodies_refuse(conn);
 }
 
 // Stores a piece of the body. A large body is charged already, and gets its own slab, which the
@@ -57,19 +57,19 @@ static void incoming_submit(struct amqp_channel *channel, struct rt_bytes body) 
     amqp_commands_submit(channel, command);
 }
 
-static void method_take(struct amqp_channel *channel, struct rt_bytes payload) {
+static void method_receive(struct amqp_channel *channel, struct rt_bytes payload) {
     struct rt_reader r = rt_reader_over(payload);
     if (rt_read_be32(&r) != PROTO_AMQP_BASIC_PUBLISH)
         return amqp_commands_submit(channel, (struct amqp_command){.payload = payload});
     if (channel->state != AMQP_CHANNEL_CLOSING || !rt_list_is_empty(&channel->commands))
-        amqp_pressure_note_publish(channel->conn);
+        amqp_pressure_on_publish(channel->conn);
     channel->incoming.expects = AMQP_EXPECTS_HEADER;
     channel->incoming.method_size = payload.size;
     incoming_keep(channel, payload);
 }
 
 // A body above the limit is refused before it arrives, and then skipped.
-static void header_take(struct amqp_channel *channel, struct rt_bytes payload) {
+static void header_receive(struct amqp_channel *channel, struct rt_bytes payload) {
     struct amqp_incoming *incoming = &channel->incoming;
     struct proto_amqp_content_header header;
     rt_err err = proto_amqp_content_header_decode(payload, &header);
@@ -84,13 +84,13 @@ static void header_take(struct amqp_channel *channel, struct rt_bytes payload) {
     incoming->is_skipped = header.body_size > amqp_body_size_max(channel->conn->server);
     incoming_keep(channel, header.properties);
     if (!incoming->is_skipped && header.body_size > AMQP_LARGE_BYTES &&
-        !amqp_pressure_note_body(channel))
-        return crowding_refuse(channel->conn);
+        !amqp_pressure_on_body(channel))
+        return large_bodies_refuse(channel->conn);
     if (incoming->is_skipped || !incoming->missing) incoming_submit(channel, RT_BYTES(NULL, 0));
     if (!incoming->missing) amqp_pressure_clear_incoming(channel);
 }
 
-static void body_take(struct amqp_channel *channel, struct rt_bytes payload) {
+static void body_receive(struct amqp_channel *channel, struct rt_bytes payload) {
     struct amqp_incoming *incoming = &channel->incoming;
     bool is_whole = payload.size == incoming->body_size;
     if (payload.size > incoming->missing)
@@ -103,21 +103,21 @@ static void body_take(struct amqp_channel *channel, struct rt_bytes payload) {
     amqp_pressure_clear_incoming(channel);
 }
 
-static void channel_frame_take(struct amqp_conn *conn, const struct proto_amqp_frame *frame) {
+static void channel_frame_receive(struct amqp_conn *conn, const struct proto_amqp_frame *frame) {
     static const struct expectation {
         enum proto_amqp_frame_type type;
         void (*take)(struct amqp_channel *channel, struct rt_bytes payload);
         uint32_t cause;
         const char *fault;
     } expectations[] = {
-        [AMQP_EXPECTS_METHOD] = {PROTO_AMQP_FRAME_METHOD, method_take, 0,
+        [AMQP_EXPECTS_METHOD] = {PROTO_AMQP_FRAME_METHOD, method_receive, 0,
                                  "method frame, got non method"},
-        [AMQP_EXPECTS_HEADER] = {PROTO_AMQP_FRAME_HEADER, header_take, PROTO_AMQP_BASIC_PUBLISH,
+        [AMQP_EXPECTS_HEADER] = {PROTO_AMQP_FRAME_HEADER, header_receive, PROTO_AMQP_BASIC_PUBLISH,
                                  "content header for class 60, got non content header"},
-        [AMQP_EXPECTS_BODY] = {PROTO_AMQP_FRAME_BODY, body_take, PROTO_AMQP_BASIC_PUBLISH,
+        [AMQP_EXPECTS_BODY] = {PROTO_AMQP_FRAME_BODY, body_receive, PROTO_AMQP_BASIC_PUBLISH,
                                "content body, got non content body"},
     };
-    struct amqp_channel *channel = amqp_commands_channel(conn, frame->channel);
+    struct amqp_channel *channel = amqp_commands_channel_ensure(conn, frame->channel);
     const struct expectation *expected = &expectations[channel->incoming.expects];
     if (HASH_COUNT(conn->channels) > (unsigned)conn->channel_max + SPARE_CHANNELS)
         return amqp_conn_fail(conn, 0, PROTO_AMQP_NOT_ALLOWED,
@@ -128,12 +128,12 @@ static void channel_frame_take(struct amqp_conn *conn, const struct proto_amqp_f
                               "expected %s frame instead", expected->fault);
     // A client that is told of the channel's close may stop in the middle of a message.
     amqp_pressure_clear_incoming(channel);
-    if (frame->type == PROTO_AMQP_FRAME_METHOD) method_take(channel, frame->payload);
+    if (frame->type == PROTO_AMQP_FRAME_METHOD) method_receive(channel, frame->payload);
 }
 
 // FRAMES
 
-static void frame_take(struct amqp_conn *conn, const struct proto_amqp_frame *frame) {
+static void frame_receive(struct amqp_conn *conn, const struct proto_amqp_frame *frame) {
     struct proto_amqp_method method;
     if (!frame->channel && frame->type == PROTO_AMQP_FRAME_METHOD) {
         if (amqp_commands_decode(conn, frame->payload, &method))
@@ -145,7 +145,7 @@ static void frame_take(struct amqp_conn *conn, const struct proto_amqp_frame *fr
         conn->has_discarded_frames = true;
     if (conn->state > AMQP_CONN_OPEN || (is_heartbeat && !frame->channel)) return;
     if (conn->state == AMQP_CONN_OPEN && frame->channel && !is_heartbeat)
-        return channel_frame_take(conn, frame);
+        return channel_frame_receive(conn, frame);
     amqp_conn_fail(conn, 0, PROTO_AMQP_UNEXPECTED_FRAME, "type %u on channel %u",
                    (unsigned)frame->type, frame->channel);
 }
@@ -163,7 +163,7 @@ size_t amqp_input_measure(const struct amqp_conn *conn, struct rt_bytes have) {
     return frame_fits(conn, size) ? size : PROTO_AMQP_FRAME_HEAD_SIZE;
 }
 
-void amqp_input_take(struct amqp_conn *conn, struct rt_bytes piece) {
+void amqp_input_receive(struct amqp_conn *conn, struct rt_bytes piece) {
     struct proto_amqp_frame frame;
     if (conn->has_lost_framing) return;
     if (conn->state == AMQP_CONN_AWAITS_HEADER) return amqp_handshake_begin(conn, piece);
@@ -174,7 +174,7 @@ void amqp_input_take(struct amqp_conn *conn, struct rt_bytes piece) {
                               proto_amqp_frame_measure(piece), conn->frame_max);
     }
     rt_err err = proto_amqp_frame_decode(piece, &frame);
-    if (!err) return frame_take(conn, &frame);
+    if (!err) return frame_receive(conn, &frame);
     conn->has_lost_framing = err != RT_EUNSUPPORTED;
     amqp_conn_fail(conn, 0, PROTO_AMQP_FRAME_ERROR, "type %u: %s", (unsigned)frame.type,
                    err == RT_EUNSUPPORTED ? "unknown_frame" : "invalid_frame_end_marker");

@@ -4,8 +4,9 @@
 
 #include "broker/listeners/amqp/session/state.h"
 
-// Returns the size of the next piece for amqp_input_take, or 0 if more bytes are needed to know it.
+// Returns the size of the next piece for amqp_input_receive, or 0 if more bytes are needed to know
+// it.
 size_t amqp_input_measure(const struct amqp_conn *conn, struct rt_bytes have);
-void amqp_input_take(struct amqp_conn *conn, struct rt_bytes piece);
+void amqp_input_receive(struct amqp_conn *conn, struct rt_bytes piece);
 
 #endif

@@ -102,9 +102,10 @@ uint64_t amqp_sessions_visit(struct amqp_server *server, uint64_t number,
     return conn ? conn->number : 0;
 }
 
-size_t amqp_sessions_force(struct amqp_server *server,
-                           bool (*chooses)(void *owner, const struct amqp_connection_facts *facts),
-                           void *owner, struct rt_bytes reason) {
+size_t amqp_sessions_force_close(struct amqp_server *server,
+                                 bool (*chooses)(void *owner,
+                                                 const struct amqp_connection_facts *facts),
+                                 void *owner, struct rt_bytes reason) {
     size_t count = 0;
     for (struct amqp_conn *conn = server->sessions->conns; conn; conn = conn->hh.next) {
         struct connection_name name;

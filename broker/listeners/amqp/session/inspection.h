@@ -52,8 +52,9 @@ uint64_t amqp_sessions_visit(struct amqp_server *server, uint64_t number,
                              const struct amqp_session_visitor *visitor, void *owner);
 
 // Closes each connection for which `chooses` is true with 320, and returns their number.
-size_t amqp_sessions_force(struct amqp_server *server,
-                           bool (*chooses)(void *owner, const struct amqp_connection_facts *facts),
-                           void *owner, struct rt_bytes reason);
+size_t amqp_sessions_force_close(struct amqp_server *server,
+                                 bool (*chooses)(void *owner,
+                                                 const struct amqp_connection_facts *facts),
+                                 void *owner, struct rt_bytes reason);
 
 #endif

@@ -11,7 +11,7 @@ static struct rt_writer output_reserve(struct amqp_conn *conn, size_t size) {
 
 // Counts output other than deliveries while the socket is full. Such output is limited by not
 // reading requests, whereas credit limits deliveries.
-static void unread_note(struct amqp_conn *conn, uint32_t method_id, size_t size) {
+static void unread_bytes_add(struct amqp_conn *conn, uint32_t method_id, size_t size) {
     if (method_id != PROTO_AMQP_BASIC_DELIVER && rt_conn_is_full(&conn->net.stream))
         conn->unread_bytes += size;
 }
@@ -22,7 +22,7 @@ void amqp_output_method(struct amqp_conn *conn, uint16_t channel,
     size_t size = proto_amqp_method_size(method);
     struct rt_writer w = output_reserve(conn, size);
     proto_amqp_method_encode(&w, channel, method);
-    unread_note(conn, method->id, size);
+    unread_bytes_add(conn, method->id, size);
 }
 
 static void large_content_write(const struct amqp_channel *channel, struct rt_bytes properties,
@@ -54,7 +54,7 @@ void amqp_output_message(const struct amqp_channel *channel, const struct proto_
     size_t size = PROTO_AMQP_HEADER_FRAME_OVERHEAD + properties.size +
                   proto_amqp_body_frames_size(message->body.size, conn->frame_max);
     amqp_output_method(conn, channel->number, method);
-    unread_note(conn, method->id, size);
+    unread_bytes_add(conn, method->id, size);
     if (size > ONE_PIECE_MAX) return large_content_write(channel, properties, message->body);
     struct rt_writer w = output_reserve(conn, size);
     proto_amqp_content_header_encode(&w, channel->number, message->body.size, properties);

@@ -64,7 +64,7 @@ static void clearance_forget(struct amqp_conn *conn) {
 
 // RIGHTS IN THE VHOST
 
-static void on_rights_left(struct amqp_rights_check *check, rt_err err, unsigned rights) {
+static void on_rights_rechecked(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
     // The revocation stands if the records cannot be read.
     if (!err) amqp_permits_set_rights(conn, rights);
@@ -80,7 +80,8 @@ static void right_lose(struct amqp_conn *conn, enum amqp_right right) {
     clearance_forget(conn);
     if (conn->rights & AMQP_RIGHTS_ALL || conn->state > AMQP_CONN_OPEN) return;
     amqp_rights_abandon(&conn->opening);
-    amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights_left);
+    amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space),
+                      on_rights_rechecked);
 }
 
 static void on_write_revoked(struct broker_grant *grant) {
@@ -213,7 +214,7 @@ static bool has_permit(struct amqp_guard *guard, enum broker_action action, stru
     return false;
 }
 
-static struct asking asking_of(struct amqp_channel *channel, amqp_step_fn *again) {
+static struct asking access_check_of(struct amqp_channel *channel, amqp_step_fn *again) {
     const struct amqp_conn *conn = channel->conn;
     return (struct asking){{.principal = &conn->principal,
                             .vhost = conn->hold.vhost,
@@ -227,7 +228,7 @@ static struct asking asking_of(struct amqp_channel *channel, amqp_step_fn *again
 
 // Handles a refusal by the guard: rechecks the rights once, then fails the channel. A declare also
 // syncs, since it may depend on what another broker has just declared.
-static bool asking_fail(const struct asking *asking) {
+static bool access_check_fail(const struct asking *asking) {
     struct amqp_channel *channel = asking->channel;
     struct amqp_conn *conn = channel->conn;
     if (!asking->guard.error.code) return false;
@@ -247,8 +248,8 @@ static bool asking_fail(const struct asking *asking) {
 
 bool amqp_permits_allow_change(struct amqp_channel *channel,
                                const struct amqp_change_request *request, amqp_step_fn *again) {
-    struct asking asking = asking_of(channel, again);
-    return amqp_guard_change(&asking.guard, request) || asking_fail(&asking);
+    struct asking asking = access_check_of(channel, again);
+    return amqp_guard_change(&asking.guard, request) || access_check_fail(&asking);
 }
 
 const struct amqp_queue_definition *amqp_permits_readable_queue(
@@ -257,22 +258,22 @@ const struct amqp_queue_definition *amqp_permits_readable_queue(
     const struct rt_bytes name = amqp_channel_queue_name(channel, method, &room);
     if (!name.size) return NULL;
     if (channel->conn->needs_no_grants) return amqp_channel_find_queue(channel, name, again);
-    struct asking asking = asking_of(channel, again);
+    struct asking asking = access_check_of(channel, again);
     const struct amqp_queue_definition *queue = NULL;
     if (amqp_guard_queue(&asking.guard, BROKER_OP_READ, name, AMQP_RIGHT_READ))
         queue = amqp_channel_find_queue(channel, name, again);
     if (queue && amqp_guard_storage(&asking.guard, BROKER_OP_READ, queue)) return queue;
-    asking_fail(&asking);
+    access_check_fail(&asking);
     return NULL;
 }
 
 bool amqp_permits_allow_deletion(struct amqp_channel *channel, struct rt_bytes name,
                                  const struct amqp_queue_definition *queue, amqp_step_fn *again) {
-    struct asking asking = asking_of(channel, again);
+    struct asking asking = access_check_of(channel, again);
     return (amqp_guard_queue(&asking.guard, BROKER_OP_CONFIGURE, name,
                              queue ? AMQP_RIGHT_READ : 0) &&
             (!queue || amqp_guard_storage(&asking.guard, BROKER_OP_DELETE, queue))) ||
-           asking_fail(&asking);
+           access_check_fail(&asking);
 }
 
 static void on_reading_revoked(struct broker_grant *grant) {
@@ -297,7 +298,7 @@ void amqp_permits_watch(struct amqp_subscriber *subscriber) {
 void amqp_permits_check_delivery(struct amqp_channel *channel, const struct amqp_message *message) {
     if (!message->deaths.size || channel->conn->needs_no_grants || !amqp_channel_is_open(channel))
         return;
-    struct asking asking = asking_of(channel, NULL);
+    struct asking asking = access_check_of(channel, NULL);
     asking.guard.audits = true;
     if (!amqp_guard_origins(&asking.guard, message))
         amqp_channel_refuse(channel, &asking.guard.error);
@@ -316,7 +317,7 @@ static bool name_is(const struct amqp_name *name, struct rt_bytes text) {
 
 static void clearance_begin(struct amqp_channel *channel, uint64_t generation) {
     struct amqp_conn *conn = channel->conn;
-    const struct asking asking = asking_of(channel, NULL);
+    const struct asking asking = access_check_of(channel, NULL);
     if (!conn->clearance) conn->clearance = RT_NEW(struct amqp_clearance);
     *conn->clearance = (struct amqp_clearance){
         .generation = generation,
@@ -338,8 +339,8 @@ bool amqp_permits_allow_publish(struct amqp_channel *channel, struct rt_bytes ex
         self->current = i;
         if (name_is(&self->exchanges[i].name, exchange)) return true;
     }
-    struct asking asking = asking_of(channel, again);
-    if (!amqp_guard_publish(&asking.guard, exchange)) return asking_fail(&asking);
+    struct asking asking = access_check_of(channel, again);
+    if (!amqp_guard_publish(&asking.guard, exchange)) return access_check_fail(&asking);
     self->current = self->exchange_count++ % KNOWN_EXCHANGES;
     struct known_exchange *known = &self->exchanges[self->current];
     name_set(&known->name, exchange);
@@ -360,8 +361,8 @@ bool amqp_permits_allow_route(struct amqp_channel *channel, const struct amqp_me
     struct known_exchange *exchange = &self->exchanges[self->current];
     if (exchange->limits_keys && (!exchange->knows_key || message->cc.size || message->bcc.size ||
                                   !name_is(&exchange->key, message->routing_key))) {
-        struct asking asking = asking_of(channel, again);
-        if (!amqp_guard_keys(&asking.guard, message)) return asking_fail(&asking);
+        struct asking asking = access_check_of(channel, again);
+        if (!amqp_guard_keys(&asking.guard, message)) return access_check_fail(&asking);
         exchange->knows_key =
             route->exchange && rt_bytes_equal(route->exchange->type, RT_BYTES_LITERAL("topic"));
         name_set(&exchange->key, message->routing_key);
@@ -373,8 +374,9 @@ bool amqp_permits_allow_route(struct amqp_channel *channel, const struct amqp_me
         if (*known == queue->address.id ||
             (!self->checks_all_queues && !queue->terms.pulsar_topic.size))
             continue;
-        struct asking asking = asking_of(channel, again);
-        if (!amqp_guard_storage(&asking.guard, BROKER_OP_WRITE, queue)) return asking_fail(&asking);
+        struct asking asking = access_check_of(channel, again);
+        if (!amqp_guard_storage(&asking.guard, BROKER_OP_WRITE, queue))
+            return access_check_fail(&asking);
         *known = queue->address.id;
     }
     return true;

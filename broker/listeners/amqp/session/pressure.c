@@ -60,27 +60,27 @@ static enum level level_of(const struct amqp_conn *conn) {
 
 // Whether there is memory for the announced body and its first copy. Paused connections keep their
 // buffers, so a body does not wait while the tenant publishes nothing else.
-static bool body_has_room(const struct amqp_conn *conn) {
+static bool body_has_memory(const struct amqp_conn *conn) {
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     return rt_budget_admits(flight, 2 * conn->announcer->incoming.body_size) ||
            conn->tenant->publishing_bytes < TENANT_BYTES_MIN;
 }
 
-static bool conn_has_room(struct amqp_conn *conn) {
+static bool conn_has_memory(struct amqp_conn *conn) {
     const size_t *held = conn->held_bytes;
     const size_t moving = held[AMQP_MEMORY_WAITING] + held[AMQP_MEMORY_UNSTORED];
     const enum level level = level_of(conn);
     if (moving >= (size_t)conn->server->settings->publish_bytes_max) return false;
     if (level != LEVEL_PLENTY && moving >= SCARCE_SHARE_BYTES) return false;
-    if (conn->announcer && !body_has_room(conn)) return false;
+    if (conn->announcer && !body_has_memory(conn)) return false;
     // Only further input can free the memory of incomplete messages, so waiting would never end.
     if (!moving && held[AMQP_MEMORY_INCOMPLETE] > SCARCE_SHARE_BYTES) return true;
     return level != LEVEL_EXHAUSTED && ((conn->uncommitted_bytes && !moving) ||
                                         !broker_principal_role_is_full(&conn->principal));
 }
 
-void amqp_pressure_note_publish(struct amqp_conn *conn) {
-    if (conn->awaits_room || conn_has_room(conn)) return;
+void amqp_pressure_on_publish(struct amqp_conn *conn) {
+    if (conn->awaits_room || conn_has_memory(conn)) return;
     conn->awaits_room = true;
     conn->room_wait_ns = amqp_conn_now(conn);
     amqp_conn_check_by(conn, conn->room_wait_ns + ROOM_POLL_MS * RT_NS_PER_MS);
@@ -99,7 +99,7 @@ static void body_admit(struct amqp_conn *conn) {
     conn->announcer = NULL;
 }
 
-bool amqp_pressure_note_body(struct amqp_channel *channel) {
+bool amqp_pressure_on_body(struct amqp_channel *channel) {
     struct amqp_conn *conn = channel->conn;
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     const size_t of_others =
@@ -108,7 +108,7 @@ bool amqp_pressure_note_body(struct amqp_channel *channel) {
     if (!may_wait && rt_budget_used(flight) + channel->incoming.body_size > rt_budget_room(flight))
         return false;
     conn->announcer = channel;
-    if (may_wait) amqp_pressure_note_publish(conn);
+    if (may_wait) amqp_pressure_on_publish(conn);
     if (!may_wait || !conn->awaits_room) body_admit(conn);
     return true;
 }
@@ -144,8 +144,8 @@ static bool conn_must_pause(const struct amqp_conn *conn) {
            conn->held_bytes[AMQP_MEMORY_WAITING] > waiting_max;
 }
 
-void amqp_pressure_steer(struct amqp_conn *conn) {
-    if (conn->awaits_room && (conn->state != AMQP_CONN_OPEN || conn_has_room(conn))) {
+void amqp_pressure_update(struct amqp_conn *conn) {
+    if (conn->awaits_room && (conn->state != AMQP_CONN_OPEN || conn_has_memory(conn))) {
         conn->awaits_room = conn->sheds = false;
         blocked_set(conn, false);
     }
@@ -170,13 +170,13 @@ static bool conn_may_block_itself(const struct amqp_conn *conn) {
 }
 
 void amqp_pressure_check(struct amqp_conn *conn) {
-    amqp_pressure_steer(conn);
+    amqp_pressure_update(conn);
     if (!conn->awaits_room) return;
     uint64_t waited_ms = (amqp_conn_now(conn) - conn->room_wait_ns) / RT_NS_PER_MS;
     if (waited_ms >= BLOCKED_AFTER_MS) blocked_set(conn, true);
     if (conn->is_blocked && waited_ms >= (uint64_t)conn->server->settings->deadlock_ms) {
         conn->sheds = conn_may_block_itself(conn);
-        amqp_pressure_steer(conn);
+        amqp_pressure_update(conn);
     }
     amqp_conn_check_by(conn, amqp_conn_now(conn) + ROOM_POLL_MS * RT_NS_PER_MS);
 }

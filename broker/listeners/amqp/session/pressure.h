@@ -14,16 +14,16 @@ void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t
 bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size);
 
 // Called when the method frame of a publish has arrived.
-void amqp_pressure_note_publish(struct amqp_conn *conn);
+void amqp_pressure_on_publish(struct amqp_conn *conn);
 // Called when the header of a large body has arrived. No frame is read until the whole body is
 // charged. Returns false if memory is short and the connection cannot wait, since other bodies are
 // incomplete.
-bool amqp_pressure_note_body(struct amqp_channel *channel);
+bool amqp_pressure_on_body(struct amqp_channel *channel);
 void amqp_pressure_charge_incoming(struct amqp_channel *channel, size_t size);
 void amqp_pressure_clear_incoming(struct amqp_channel *channel);  // the channel expects a method
 
 // Pauses or resumes the reading, and sends connection.unblocked.
-void amqp_pressure_steer(struct amqp_conn *conn);
+void amqp_pressure_update(struct amqp_conn *conn);
 // For the connection's timer: sends connection.blocked, and begins to shed publishes.
 void amqp_pressure_check(struct amqp_conn *conn);
 

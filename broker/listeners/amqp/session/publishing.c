@@ -37,9 +37,9 @@ static enum proto_amqp_code properties_prepare(const struct amqp_channel *channe
 }
 
 // A body without a slab is copied, so a message that waits keeps no buffer of the socket.
-static const struct amqp_message *message_make(const struct amqp_channel *channel,
-                                               const struct proto_amqp_method *method,
-                                               struct proto_amqp_error *error) {
+static const struct amqp_message *message_build(const struct amqp_channel *channel,
+                                                const struct proto_amqp_method *method,
+                                                struct proto_amqp_error *error) {
     struct proto_amqp_properties properties;
     if (properties_prepare(channel, &properties, error)) return NULL;
     const struct amqp_publication publication = {.exchange = method->exchange,
@@ -47,11 +47,12 @@ static const struct amqp_message *message_make(const struct amqp_channel *channe
                                                  .properties = &properties,
                                                  .body = channel->command->body,
                                                  .now_ms = amqp_conn_wall_ms(channel->conn)};
-    return amqp_message_publish(rt_loop_slabs(channel->conn->server->loop), &publication, error);
+    return amqp_message_from_publish(rt_loop_slabs(channel->conn->server->loop), &publication,
+                                     error);
 }
 
-static bool exchange_takes(struct amqp_channel *channel, const struct amqp_route *route,
-                           const struct amqp_message *message) {
+static bool exchange_accepts(struct amqp_channel *channel, const struct amqp_route *route,
+                             const struct amqp_message *message) {
     struct proto_amqp_error error;
     if (!amqp_route_check(channel->conn->hold.vhost, route, message, &error)) return true;
     if (amqp_channel_knows_vhost(channel, amqp_do_publish)) amqp_channel_refuse(channel, &error);
@@ -63,7 +64,7 @@ static void message_refuse(struct amqp_channel *channel, struct rt_bytes exchang
                            const struct proto_amqp_error *error) {
     const struct amqp_route route = {.exchange =
                                          amqp_exchange_find(channel->conn->hold.vhost, exchange)};
-    if (exchange_takes(channel, &route, &(struct amqp_message){.exchange = exchange}))
+    if (exchange_accepts(channel, &route, &(struct amqp_message){.exchange = exchange}))
         amqp_channel_refuse(channel, error);
 }
 
@@ -82,7 +83,7 @@ static void message_route(struct amqp_channel *channel, const struct amqp_messag
     const bool is_reply = amqp_confirms_is_reply(message),
                is_unroutable = !route.count && !is_reply;
     channel->conn->routes_slowly = route.was_slow;
-    if (!exchange_takes(channel, &route, message) ||
+    if (!exchange_accepts(channel, &route, message) ||
         !amqp_permits_allow_route(channel, message, &route, amqp_do_publish))
         return;
     if (route.needs_sync && !is_reply) {
@@ -124,7 +125,7 @@ void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_metho
             command->body_size, amqp_body_size_max(channel->conn->server));
     if (!amqp_permits_allow_publish(channel, method->exchange, amqp_do_publish)) return;
     if (channel->conn->sheds) return publish_shed(channel);
-    const struct amqp_message *message = message_make(channel, method, &error);
+    const struct amqp_message *message = message_build(channel, method, &error);
     if (!message) return message_refuse(channel, method->exchange, &error);
     message_route(channel, message, method->mandatory);
     amqp_message_drop(message);

@@ -151,7 +151,7 @@ static void channels_serve(struct amqp_conn *conn) {
 
 void amqp_serving_continue(struct amqp_conn *conn) {
     if (!rt_list_is_empty(&conn->woken_channels)) channels_serve(conn);
-    amqp_pressure_steer(conn);
+    amqp_pressure_update(conn);
     if (conn->state == AMQP_CONN_CLOSING || (conn->state == AMQP_CONN_FINISHING && !conn->channels))
         amqp_exclusives_delete(conn);
     if (conn->channels || conn->deletions || conn->orphans) return;
@@ -171,8 +171,8 @@ rt_err amqp_serving_measure(struct rt_conn *stream, struct rt_bytes have, size_t
 }
 
 static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
-    amqp_input_take(conn_of(stream), rt_frame_bytes(frame, 0, frame->size));
-    amqp_pressure_steer(conn_of(stream));
+    amqp_input_receive(conn_of(stream), rt_frame_bytes(frame, 0, frame->size));
+    amqp_pressure_update(conn_of(stream));
 }
 
 static void on_drained(struct rt_conn *stream) {
@@ -190,7 +190,8 @@ static void on_closed(struct broker_net_conn *net, rt_err why) {
     bool has_commands = conn->state == AMQP_CONN_OPEN || conn->state == AMQP_CONN_FINISHING;
     if (why == RT_ETIMEDOUT && has_commands)
         amqp_conn_log_close(conn, "the client has stopped reading, or within a frame");
-    amqp_conn_become(conn, has_commands ? AMQP_CONN_FINISHING : AMQP_CONN_CLOSING, LOST_FINISH_MS);
+    amqp_conn_set_state(conn, has_commands ? AMQP_CONN_FINISHING : AMQP_CONN_CLOSING,
+                        LOST_FINISH_MS);
 }
 
 static void on_dismissed(struct broker_net_conn *net) {
@@ -226,10 +227,10 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
 // A drain answers the commands that have arrived, and then closes with 320.
 static void on_stop(struct broker_net_conn *net, bool is_graceful) {
     struct amqp_conn *conn = conn_of(&net->stream);
-    if (!is_graceful) return amqp_conn_become(conn, AMQP_CONN_CLOSING, AMQP_NEVER);
+    if (!is_graceful) return amqp_conn_set_state(conn, AMQP_CONN_CLOSING, AMQP_NEVER);
     if (conn->state != AMQP_CONN_OPEN && conn->state != AMQP_CONN_FINISHING)
         return amqp_conn_hang_up(conn, NULL);
-    amqp_conn_become(conn, AMQP_CONN_FINISHING, DRAIN_FINISH_MS);
+    amqp_conn_set_state(conn, AMQP_CONN_FINISHING, DRAIN_FINISH_MS);
 }
 
 // A drain also waits for the commands of connections that have lost their sockets.

@@ -2,7 +2,7 @@
 
 #include "broker/listeners/amqp/session/serving.h"
 
-static void on_tally(struct rt_flush *tally) {
+static void on_counts_flush(struct rt_flush *tally) {
     struct amqp_sessions *sessions = rt_container_of(tally, struct amqp_sessions, tally);
     amqp_count(sessions->server, AMQP_STATISTIC_RECEIVED, sessions->received);
     amqp_count(sessions->server, AMQP_STATISTIC_SENT, sessions->sent);
@@ -36,7 +36,7 @@ void amqp_sessions_open(struct amqp_server *server) {
                        sizeof(sessions->hash_secret));
     rt_list_init(&sessions->woken);
     rt_task_init(&sessions->turn, on_turn, "amqp.sessions");
-    rt_flush_init(&sessions->tally, on_tally, "amqp.tally");
+    rt_flush_init(&sessions->tally, on_counts_flush, "amqp.tally");
 }
 
 void amqp_sessions_close(struct amqp_server *server, struct rt_task *closed) {

@@ -63,7 +63,7 @@ static void subscriber_close(struct amqp_subscriber *subscriber) {
     subscriber->receiver = NULL;
 }
 
-void amqp_subscriber_tidy(struct amqp_subscriber *subscriber) {
+void amqp_subscriber_close_if_idle(struct amqp_subscriber *subscriber) {
     if (subscriber->unsettled || !rt_list_is_linked(&subscriber->link)) return;
     bool is_surplus =
         subscriber->is_getter && HASH_COUNT(subscriber->channel->getters) > IDLE_GETTERS_MAX;
@@ -72,7 +72,7 @@ void amqp_subscriber_tidy(struct amqp_subscriber *subscriber) {
 
 void amqp_subscriber_retire(struct amqp_subscriber *subscriber) {
     subscriber_unlist(subscriber);
-    amqp_subscriber_tidy(subscriber);
+    amqp_subscriber_close_if_idle(subscriber);
 }
 
 // Withdraws all credit first, or the messages of one consumer would be requeued to the next.
@@ -102,17 +102,17 @@ static void on_cancelled(void *context) {
 // is offered all the free capacity, and excess deliveries are given back. As in RabbitMQ, a
 // consumer without acknowledgements uses no capacity, but waits while there is none.
 
-static bool channel_takes_messages(const struct amqp_channel *channel) {
+static bool channel_accepts_messages(const struct amqp_channel *channel) {
     return amqp_channel_is_open(channel) && rt_conn_is_open(&channel->conn->net.stream);
 }
 
-static int64_t consumer_room(const struct amqp_subscriber *subscriber) {
+static int64_t consumer_capacity(const struct amqp_subscriber *subscriber) {
     const struct amqp_channel *channel = subscriber->channel;
     size_t limit = channel->use.global_prefetch;
     if (subscriber->is_recalling || subscriber->awaits_memory ||
         channel->conn->state != AMQP_CONN_OPEN)
         return 0;
-    if (!channel_takes_messages(channel) || amqp_output_overflows(channel->conn)) return 0;
+    if (!channel_accepts_messages(channel) || amqp_output_overflows(channel->conn)) return 0;
     if (!limit || !subscriber->queue) return UNLIMITED_CREDIT;  // a direct reply cannot wait
     if (limit <= channel->prefetched) return 0;
     return subscriber->no_ack ? UNLIMITED_CREDIT : (int64_t)(limit - channel->prefetched);
@@ -120,7 +120,7 @@ static int64_t consumer_room(const struct amqp_subscriber *subscriber) {
 
 struct amqp_credit amqp_subscriber_take_credit(struct amqp_subscriber *subscriber) {
     struct amqp_credit *given = &subscriber->credit, more = {0};
-    int64_t room = consumer_room(subscriber);
+    int64_t room = consumer_capacity(subscriber);
     if (room != UNLIMITED_CREDIT || given->messages < UNLIMITED_CREDIT / 2)
         more.messages = room - given->messages;
     if (given->bytes <= WINDOW_BYTES / 2 &&
@@ -143,7 +143,7 @@ void amqp_subscribers_give_credit(struct amqp_channel *channel) {
         credit_give(rt_container_of(node, struct amqp_subscriber, link));
 }
 
-static void prefetched_note(struct amqp_channel *channel) {
+static void credit_refresh_request(struct amqp_channel *channel) {
     if (!channel->use.global_prefetch) return;
     channel->needs_credit = true;
     amqp_channel_wake(channel);
@@ -234,7 +234,7 @@ static void delivery_keep(struct amqp_subscriber *subscriber, struct amqp_held *
     }
     if (subscriber->is_getter) return;
     channel->prefetched++;
-    prefetched_note(channel);
+    credit_refresh_request(channel);
     rt_list_remove(&subscriber->link);
     rt_list_push_back(&channel->subscribers, &subscriber->link);
 }
@@ -243,8 +243,8 @@ static void on_delivered(void *context, struct amqp_held *held,
                          const struct amqp_queue_event *event) {
     struct amqp_subscriber *subscriber = context;
     amqp_permits_check_delivery(subscriber->channel, event->delivery.message);
-    bool is_wanted = subscriber->is_getter ? channel_takes_messages(subscriber->channel)
-                                           : consumer_room(subscriber) > 0;
+    bool is_wanted = subscriber->is_getter ? channel_accepts_messages(subscriber->channel)
+                                           : consumer_capacity(subscriber) > 0;
     subscriber->credit.messages--;
     subscriber->credit.bytes -= event->delivery.cost;
     if (!is_wanted || !output_has_memory(subscriber, event->delivery.cost)) {
@@ -264,7 +264,7 @@ static void on_delivered(void *context, struct amqp_held *held,
 
 static void on_reply(void *context, const struct amqp_message *message) {
     struct amqp_subscriber *subscriber = context;
-    if (consumer_room(subscriber))
+    if (consumer_capacity(subscriber))
         delivery_write(subscriber, &(struct amqp_delivery){.message = message}, 0);
 }
 
@@ -277,7 +277,7 @@ void amqp_subscriber_settle(const struct amqp_settlement *settlement) {
     amqp_tenant_release(subscriber->channel->conn->tenant, AMQP_POOL_STATE, UNSETTLED_BYTES);
     if (subscriber->is_getter) return;
     subscriber->channel->prefetched--;
-    prefetched_note(subscriber->channel);
+    credit_refresh_request(subscriber->channel);
 }
 
 // OPENING

@@ -22,10 +22,11 @@ struct amqp_credit amqp_subscriber_take_credit(struct amqp_subscriber *subscribe
 // changed.
 void amqp_subscribers_give_credit(struct amqp_channel *channel);
 
-// Call this once the delivery is removed from the channel's tags, and then amqp_subscriber_tidy.
+// Call this once the delivery is removed from the channel's tags, and then
+// amqp_subscriber_close_if_idle.
 void amqp_subscriber_settle(const struct amqp_settlement *settlement);
 // Closes the subscriber if it has no further use.
-void amqp_subscriber_tidy(struct amqp_subscriber *subscriber);
+void amqp_subscriber_close_if_idle(struct amqp_subscriber *subscriber);
 // Stops deliveries to the subscriber and frees its tag. This may close the subscriber.
 void amqp_subscriber_retire(struct amqp_subscriber *subscriber);
 // Closes all subscribers, which requeues their messages.

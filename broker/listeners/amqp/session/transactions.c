@@ -119,23 +119,24 @@ static void commit_settle(struct amqp_channel *channel, const struct proto_amqp_
         amqp_subscriber_settle(&settlements[i]);
         if (--subscriber->committing) continue;
         amqp_receiver_flush(subscriber->receiver, amqp_channel_await_answer(channel, commit_end));
-        amqp_subscriber_tidy(subscriber);
+        amqp_subscriber_close_if_idle(subscriber);
     }
     rt_buf_fini(&channel->uncommitted_acks);
 }
 
 // A full queue in memory may be waiting for the settlements of this very commit. Only the
 // settlements of such target queues go ahead of the publishes.
-static void commit_make_room(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+static void commit_free_capacity(struct amqp_channel *channel,
+                                 const struct proto_amqp_method *method) {
     size_t count, kept = 0;
     struct amqp_settlement *settlements = settlements_of(channel, &count);
-    if (!amqp_confirms_have_arrived(channel, commit_make_room)) return;
+    if (!amqp_confirms_have_arrived(channel, commit_free_capacity)) return;
     if (!channel->publish_count || channel->answer.result != AMQP_QUEUE_OK)
         return commit_settle(channel, method);
     for (size_t i = 0; i < count; i++) {
         if (settlements[i].makes_room) {
             amqp_subscriber_settle(&settlements[i]);
-            amqp_subscriber_tidy(settlements[i].delivery.subscriber);
+            amqp_subscriber_close_if_idle(settlements[i].delivery.subscriber);
         } else {
             settlements[kept++] = settlements[i];
         }
@@ -245,7 +246,7 @@ static void commit_publish(struct amqp_channel *channel, const struct proto_amqp
         publish_send(channel, publish);
         publish_free(channel, publish);
     }
-    commit_make_room(channel, method);
+    commit_free_capacity(channel, method);
 }
 
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {

@@ -9,8 +9,8 @@ static struct rt_bytes name_of(const struct amqp_end *end) {
     return end->exchange ? end->exchange->exchange.name : end->queue->queue.address.name;
 }
 
-static enum amqp_arrival_step change(struct amqp_arrival *self,
-                                     struct amqp_change_request request) {
+static enum amqp_arrival_step change_request(struct amqp_arrival *self,
+                                             struct amqp_change_request request) {
     self->request = request;
     return AMQP_ARRIVAL_CHANGES;
 }
@@ -20,11 +20,12 @@ static enum amqp_arrival_step change(struct amqp_arrival *self,
 static enum amqp_arrival_step alias_change(struct amqp_arrival *self, enum amqp_action action,
                                            const struct amqp_end *end, uint64_t alias) {
     snprintf(self->digits, sizeof(self->digits), "%016" PRIx64, alias);
-    return change(self, (struct amqp_change_request){.action = action,
-                                                     .name = name_of(end),
-                                                     .is_to_exchange = end->exchange != NULL,
-                                                     .key = rt_bytes_of(self->digits),
-                                                     .copied_id = alias});
+    return change_request(self,
+                          (struct amqp_change_request){.action = action,
+                                                       .name = name_of(end),
+                                                       .is_to_exchange = end->exchange != NULL,
+                                                       .key = rt_bytes_of(self->digits),
+                                                       .copied_id = alias});
 }
 
 // Handles the report that the cluster with the id `own` has seen `other` alive. Only then are the
@@ -78,15 +79,15 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
     }
     // Waits, since discarding the tombstone would delete the new topic.
     if (is_queue && has_tombstone(model, record)) return AMQP_ARRIVAL_WAITS;
-    return change(self, (struct amqp_change_request){
-                            .action = is_queue ? AMQP_DECLARE_QUEUE : AMQP_DECLARE_EXCHANGE,
-                            .name = record->name,
-                            .type = record->type,
-                            .arguments = record->arguments,
-                            .is_durable = record->flags & AMQP_RECORD_DURABLE,
-                            .is_auto_delete = record->flags & AMQP_RECORD_AUTO_DELETE,
-                            .is_internal = record->flags & AMQP_RECORD_INTERNAL,
-                            .copied_id = record->id});
+    return change_request(self, (struct amqp_change_request){
+                                    .action = is_queue ? AMQP_DECLARE_QUEUE : AMQP_DECLARE_EXCHANGE,
+                                    .name = record->name,
+                                    .type = record->type,
+                                    .arguments = record->arguments,
+                                    .is_durable = record->flags & AMQP_RECORD_DURABLE,
+                                    .is_auto_delete = record->flags & AMQP_RECORD_AUTO_DELETE,
+                                    .is_internal = record->flags & AMQP_RECORD_INTERNAL,
+                                    .copied_id = record->id});
 }
 
 // Removes one id of an exchange or queue, which is deleted with its last id, so a cluster deletes
@@ -101,11 +102,11 @@ static enum amqp_arrival_step end_remove(struct amqp_arrival *self, const struct
     if (amqp_end_next_id(end, id)) return AMQP_ARRIVAL_WAITS;
     if (is_auto_delete && exchange->active_count)
         return alias_change(self, AMQP_BIND, end, self->unused_id);
-    return change(self, (struct amqp_change_request){.action = exchange ? AMQP_DELETE_EXCHANGE
-                                                                        : AMQP_DELETE_QUEUE,
-                                                     .name = name_of(end),
-                                                     .if_unused = is_auto_delete,
-                                                     .queue_id = id});
+    return change_request(self, (struct amqp_change_request){
+                                    .action = exchange ? AMQP_DELETE_EXCHANGE : AMQP_DELETE_QUEUE,
+                                    .name = name_of(end),
+                                    .if_unused = is_auto_delete,
+                                    .queue_id = id});
 }
 
 // BINDINGS, POLICIES AND DEFAULTS
@@ -118,26 +119,26 @@ static enum amqp_arrival_step binding_change(struct amqp_arrival *self,
     const struct amqp_end *destination = amqp_definition_end(model, record->destination_id);
     if (!source || !destination) return AMQP_ARRIVAL_WAITS;
     if (!source->exchange) return AMQP_ARRIVAL_IS_INVALID;
-    return change(self,
-                  (struct amqp_change_request){.action = action,
-                                               .source = name_of(source),
-                                               .name = name_of(destination),
-                                               .is_to_exchange = destination->exchange != NULL,
-                                               .key = record->name,
-                                               .arguments = record->arguments});
+    return change_request(
+        self, (struct amqp_change_request){.action = action,
+                                           .source = name_of(source),
+                                           .name = name_of(destination),
+                                           .is_to_exchange = destination->exchange != NULL,
+                                           .key = record->name,
+                                           .arguments = record->arguments});
 }
 
 static enum amqp_arrival_step policy_change(struct amqp_arrival *self,
                                             const struct amqp_record *record,
                                             enum amqp_action action) {
-    return change(self, (struct amqp_change_request){.action = action,
-                                                     .name = record->name,
-                                                     .is_of_operator =
-                                                         record->flags & AMQP_RECORD_OF_OPERATOR,
-                                                     .pattern = record->pattern,
-                                                     .apply_to = record->apply_to,
-                                                     .priority = record->priority,
-                                                     .arguments = record->arguments});
+    return change_request(self, (struct amqp_change_request){
+                                    .action = action,
+                                    .name = record->name,
+                                    .is_of_operator = record->flags & AMQP_RECORD_OF_OPERATOR,
+                                    .pattern = record->pattern,
+                                    .apply_to = record->apply_to,
+                                    .priority = record->priority,
+                                    .arguments = record->arguments});
 }
 
 // A request keeps the fields that it does not name, and removes the empty ones.
@@ -152,10 +153,10 @@ static enum amqp_arrival_step defaults_put(struct amqp_arrival *self, struct rt_
         if (!proto_amqp_table_find(arguments, rt_bytes_of(fields[i]), &value))
             proto_amqp_put_string(&self->arguments, fields[i], RT_BYTES_LITERAL(""));
     }
-    return change(self,
-                  (struct amqp_change_request){.action = AMQP_PUT_VHOST,
-                                               .type = rt_bytes_of(amqp_queue_type_name(&terms)),
-                                               .arguments = rt_buf_bytes(&self->arguments)});
+    return change_request(
+        self, (struct amqp_change_request){.action = AMQP_PUT_VHOST,
+                                           .type = rt_bytes_of(amqp_queue_type_name(&terms)),
+                                           .arguments = rt_buf_bytes(&self->arguments)});
 }
 
 // DECIDING

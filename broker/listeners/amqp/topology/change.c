@@ -133,7 +133,7 @@ static bool is_in_force(const struct amqp_vhost *vhost, const struct amqp_intent
     if (!amqp_intent_may_repeat(intent) || intent->generated_name.size) return false;
     if (vhost->changes[amqp_intent_subject(intent, vhost->server) % AMQP_SUBJECT_BUCKETS])
         return false;
-    bool changes_nothing = !amqp_plan_make(&plan, &vhost->model, intent, &error) && !plan.count;
+    bool changes_nothing = !amqp_plan_build(&plan, &vhost->model, intent, &error) && !plan.count;
     amqp_plan_fini(&plan);
     return changes_nothing;
 }

@@ -25,7 +25,8 @@ static struct broker_folder_record change_read(struct rt_reader *r) {
     return change;
 }
 
-void amqp_copies_note(struct amqp_keeper *keeper, const struct broker_folder_record *change) {
+void amqp_copies_queue_change(struct amqp_keeper *keeper,
+                              const struct broker_folder_record *change) {
     for (unsigned i = 1; i < keeper->server->service->count; i++) {
         if (keeper->copies[i].has_snapshot) change_write(&keeper->copies[i].unsent, change);
     }
@@ -85,7 +86,7 @@ static void copy_send(struct amqp_keeper *keeper, struct amqp_copy *copy) {
     rt_post(copy->vhost->server->loop, &copy->task);
 }
 
-void amqp_copies_run(struct amqp_keeper *keeper) {
+void amqp_copies_flush(struct amqp_keeper *keeper) {
     if (keeper->copies_awaited) return;
     for (unsigned i = 1; i < keeper->server->service->count; i++) {
         struct amqp_copy *copy = &keeper->copies[i];

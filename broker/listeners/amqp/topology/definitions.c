@@ -15,7 +15,7 @@ enum { KEY_ARGUMENTS_MAX = 768, ID_FIELD_SIZE = AMQP_ID_DIGITS + 1, DIGEST_SIGN 
 
 // KEYS
 
-static const char *key_end(struct rt_buf *key) {
+static const char *key_terminate(struct rt_buf *key) {
     rt_buf_append(key, RT_BYTES("", 1));
     return (const char *)key->data;
 }
@@ -37,23 +37,23 @@ static void binding_key_write(const struct amqp_record *record, struct rt_buf *k
 const char *amqp_definition_key(const struct amqp_record *record, struct rt_buf *key) {
     rt_buf_clear(key);
     switch (record->kind) {
-    case AMQP_RECORD_BINDING: binding_key_write(record, key); return key_end(key);
+    case AMQP_RECORD_BINDING: binding_key_write(record, key); return key_terminate(key);
     case AMQP_RECORD_EXCHANGE: rt_buf_print(key, "exchange/" ID_FORMAT "/", record->id); break;
     case AMQP_RECORD_QUEUE: rt_buf_print(key, "queue/" ID_FORMAT "/", record->id); break;
     case AMQP_RECORD_POLICY:
         rt_buf_print(key, record->flags & AMQP_RECORD_OF_OPERATOR ? "operator-policy/" : "policy/");
         break;
     case AMQP_RECORD_DEFAULTS: rt_buf_print(key, "vhost/"); break;
-    case AMQP_RECORD_TOMBSTONE: return key_end(key);
+    case AMQP_RECORD_TOMBSTONE: return key_terminate(key);
     }
     broker_name_encode(record->name, key);
-    return key_end(key);
+    return key_terminate(key);
 }
 
 const char *amqp_twin_key(uint64_t own, uint64_t other, struct rt_buf *key) {
     rt_buf_clear(key);
     rt_buf_print(key, TWIN_PREFIX ID_FORMAT "/" ID_FORMAT, own, other);
-    return key_end(key);
+    return key_terminate(key);
 }
 
 // Reads the id behind the key's first slash, or with `index` 1 the next one. Returns 0 for none.
@@ -73,13 +73,13 @@ bool amqp_twin_key_parse(const char *key, uint64_t *own, uint64_t *other) {
 
 // THE KEYS OF A RECORD
 
-static bool end_travels(const struct amqp_end *end) {
+static bool end_is_replicated(const struct amqp_end *end) {
     return end && (end->exchange || (end->queue && end->queue->topic.size));
 }
 
 const struct amqp_end *amqp_definition_end(const struct amqp_model *model, uint64_t id) {
     const struct amqp_end *end = amqp_model_end(model, id);
-    return end_travels(end) ? end : NULL;
+    return end_is_replicated(end) ? end : NULL;
 }
 
 static const struct amqp_item *item_of(const struct amqp_end *end) {
@@ -103,7 +103,7 @@ struct visit {
 static void binding_visit(struct visit *self, const struct amqp_binding_item *binding) {
     const struct amqp_end *source = binding->source, *destination = binding->destination;
     struct amqp_record record;
-    if (binding->alias || !end_travels(source) || !end_travels(destination) ||
+    if (binding->alias || !end_is_replicated(source) || !end_is_replicated(destination) ||
         amqp_record_decode(binding->item.data, &record))
         return;
     for (uint64_t from = 0; (from = amqp_end_next_id(source, from)) != 0;) {
@@ -121,7 +121,7 @@ static void binding_visit(struct visit *self, const struct amqp_binding_item *bi
 // keys change with theirs.
 static void end_visit(struct visit *self, const struct amqp_end *end) {
     struct amqp_record record;
-    if (!end_travels(end) || amqp_record_decode(item_of(end)->data, &record)) return;
+    if (!end_is_replicated(end) || amqp_record_decode(item_of(end)->data, &record)) return;
     for (record.id = 0; (record.id = amqp_end_next_id(end, record.id)) != 0;) {
         self->visit(self->context, amqp_definition_key(&record, &self->key));
         for (uint64_t other = 0; (other = amqp_end_next_id(end, other)) != 0;) {

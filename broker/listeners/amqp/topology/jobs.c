@@ -28,7 +28,7 @@ static void job_move(struct amqp_job *job, struct rt_list *list) {
 
 // TURNS
 
-static void turn_take(struct amqp_job *job) {
+static void job_lock_subject(struct amqp_job *job) {
     struct amqp_keeper *keeper = job->progress.keeper;
     job->progress.has_turn = true;
     HASH_ADD(progress.hh, keeper->subjects, subject, sizeof(job->subject), job);
@@ -50,7 +50,7 @@ static void job_finish(struct amqp_job *job, rt_err err) {
     if (!progress->has_turn) return;
     assert(keeper->subjects);
     HASH_DELETE(progress.hh, keeper->subjects, job);
-    if (next != job) turn_take(next);
+    if (next != job) job_lock_subject(next);
 }
 
 static void job_sync(struct amqp_job *job) {
@@ -83,7 +83,7 @@ static void job_begin(struct amqp_keeper *keeper, struct amqp_job *job) {
     job->is_model_trusted = !broker_folder_is_shared(keeper->folder) ||
                             broker_service_lacks_metadata(keeper->server->service);
     HASH_FIND(progress.hh, keeper->subjects, &job->subject, sizeof(job->subject), rival);
-    if (!rival) return turn_take(job);
+    if (!rival) return job_lock_subject(job);
     // Many clients declare the same queue at once, and one sync serves them all.
     if (!job->is_model_trusted) job->progress.ticket = broker_folder_sync(keeper->folder);
     rt_list_push_back(&rival->progress.rivals, &job->progress.rivals);
@@ -143,7 +143,7 @@ bool amqp_wait_is_over(const struct amqp_server *server, uint64_t since_ns) {
                                        broker_service_lacks_metadata(server->service));
 }
 
-static void list_expire(struct amqp_keeper *keeper, struct rt_list *jobs) {
+static void overdue_jobs_fail(struct amqp_keeper *keeper, struct rt_list *jobs) {
     rt_list_each_safe (node, jobs) {
         struct amqp_job *job = job_of(node);
         if (!keeper->end &&
@@ -157,7 +157,7 @@ static void list_expire(struct amqp_keeper *keeper, struct rt_list *jobs) {
     }
 }
 
-static void repeats_release(struct amqp_keeper *keeper) {
+static void repeat_jobs_skip_sync(struct amqp_keeper *keeper) {
     rt_list_each_safe (node, &keeper->syncing) {
         struct amqp_job *job = job_of(node);
         uint64_t waited_ns = rt_loop_now(keeper->server->loop) - job->progress.since_ns;
@@ -169,13 +169,13 @@ static void repeats_release(struct amqp_keeper *keeper) {
 
 // Writing jobs do not time out here: a write ends by itself, at the latest with its connection.
 void amqp_jobs_expire(struct amqp_keeper *keeper) {
-    list_expire(keeper, &keeper->queued);
-    list_expire(keeper, &keeper->runnable);
-    list_expire(keeper, &keeper->syncing);
-    list_expire(keeper, &keeper->cascading);
-    if (keeper->end) list_expire(keeper, &keeper->writing);
-    if (keeper->end) list_expire(keeper, &keeper->unannounced);
-    repeats_release(keeper);
+    overdue_jobs_fail(keeper, &keeper->queued);
+    overdue_jobs_fail(keeper, &keeper->runnable);
+    overdue_jobs_fail(keeper, &keeper->syncing);
+    overdue_jobs_fail(keeper, &keeper->cascading);
+    if (keeper->end) overdue_jobs_fail(keeper, &keeper->writing);
+    if (keeper->end) overdue_jobs_fail(keeper, &keeper->unannounced);
+    repeat_jobs_skip_sync(keeper);
 }
 
 // RUNNING
@@ -305,7 +305,7 @@ static void job_plan(struct amqp_job *job) {
     struct amqp_job_progress *progress = &job->progress;
     struct amqp_keeper *keeper = progress->keeper;
     struct amqp_plan *plan = &progress->plan;
-    amqp_plan_make(plan, &keeper->vhost->model, &job->intent, &job->error);
+    amqp_plan_build(plan, &keeper->vhost->model, &job->intent, &job->error);
     progress->is_in_force =
         !job->error.code && !plan->count && amqp_intent_may_repeat(&job->intent);
     if (progress->is_in_force && job->is_model_trusted) return job_succeed(job);
@@ -321,7 +321,7 @@ static void job_plan(struct amqp_job *job) {
     job_move(job, &keeper->writing);
 }
 
-void amqp_jobs_run(struct amqp_keeper *keeper) {
+void amqp_jobs_advance(struct amqp_keeper *keeper) {
     rt_list_each_safe (node, &keeper->unannounced) {
         if (job_of(node)->progress.clock > keeper->announcing.ended_clock) break;
         job_finish(job_of(node), RT_OK);

@@ -11,7 +11,7 @@ enum { LISTENING_POLL_MS = 10 };
 
 // THE FOLDER
 
-static void watch_tell(const struct amqp_keeper *keeper, struct rt_bytes key, bool goes) {
+static void watch_notify(const struct amqp_keeper *keeper, struct rt_bytes key, bool goes) {
     const struct amqp_item *item =
         keeper->watch ? amqp_model_item(&keeper->vhost->model, key) : NULL;
     if (item) keeper->watch->told(keeper->watch, item, goes);
@@ -22,13 +22,13 @@ static void on_record(void *context, const struct broker_folder_record *change) 
     struct amqp_model *model = &keeper->vhost->model;
     const struct amqp_item *former = keeper->watch ? amqp_model_item(model, change->key) : NULL;
     const bool is_news = !former || !change->exists || !rt_bytes_equal(former->data, change->data);
-    if (is_news) watch_tell(keeper, change->key, true);
+    if (is_news) watch_notify(keeper, change->key, true);
     if (amqp_model_apply(model, change) &&
         rt_log_allows(&keeper->server->service->log_limit, "amqp"))
         rt_log_error("amqp", "ignored a record that cannot be read path=%s/%.*s/%.*s",
                      BROKER_FOLDERS_PATH, AMQP_TEXT(model->space), AMQP_TEXT(change->key));
-    if (is_news) watch_tell(keeper, change->key, false);
-    amqp_copies_note(keeper, change);
+    if (is_news) watch_notify(keeper, change->key, false);
+    amqp_copies_queue_change(keeper, change);
     amqp_keeper_step_soon(keeper);
 }
 
@@ -69,8 +69,8 @@ static void spaces_list(const json_t *document, struct rt_bytes space, json_t *s
     (void)spaces;
 }
 
-static rt_err existence_make(json_t *value, const struct broker_service *service, void **made,
-                             struct rt_why *why) {
+static rt_err existence_parse(json_t *value, const struct broker_service *service, void **made,
+                              struct rt_why *why) {
     struct broker_document_snapshot snapshot;
     (void)service;
     if (broker_document_snapshot_parse(value, &snapshot))
@@ -81,7 +81,7 @@ static rt_err existence_make(json_t *value, const struct broker_service *service
 }
 
 static const struct broker_document_kind existence = {
-    .name = AMQP_LISTENER, .list_spaces = spaces_list, .make = existence_make, .drop = rt_free};
+    .name = AMQP_LISTENER, .list_spaces = spaces_list, .make = existence_parse, .drop = rt_free};
 
 static void on_existence(struct broker_document_watch *watch, void *exists) {
     struct amqp_keeper *keeper = rt_container_of(watch, struct amqp_keeper, space_watch);
@@ -101,11 +101,11 @@ static void keeper_free(struct amqp_keeper *keeper) {
     amqp_topology_unref(server);
 }
 
-static void keeper_work(struct amqp_keeper *keeper) {
+static void vhost_advance(struct amqp_keeper *keeper) {
     struct amqp_vhost *vhost = keeper->vhost;
     if (keeper->space_exists && !keeper->folder) folder_open(keeper);
     if (keeper->ticket_done) {
-        amqp_jobs_run(keeper);
+        amqp_jobs_advance(keeper);
         amqp_sweep_run(keeper);
         amqp_announcing_run(keeper);
     }
@@ -120,8 +120,8 @@ static void keeper_work(struct amqp_keeper *keeper) {
 
 static void on_step(struct rt_flush *flush) {
     struct amqp_keeper *keeper = rt_container_of(flush, struct amqp_keeper, step);
-    if (!keeper->end) keeper_work(keeper);
-    if (keeper->end || keeper->vhost->is_ready) amqp_copies_run(keeper);
+    if (!keeper->end) vhost_advance(keeper);
+    if (keeper->end || keeper->vhost->is_ready) amqp_copies_flush(keeper);
     if (keeper->end && !keeper->copies_awaited && !keeper->announcing.is_listing)
         keeper_free(keeper);
 }

@@ -91,7 +91,7 @@ void amqp_keeper_end(struct amqp_keeper *keeper, rt_err reason);
 void amqp_job_receive(struct rt_task *task);
 // Deletes a queue with a job that waits through any outage.
 void amqp_jobs_delete_queue(struct amqp_keeper *keeper, struct rt_bytes name, uint64_t id);
-void amqp_jobs_run(struct amqp_keeper *keeper);
+void amqp_jobs_advance(struct amqp_keeper *keeper);
 // Finishes the cascading jobs whose changes were made up to this clock.
 void amqp_jobs_end_cascades(struct amqp_keeper *keeper, uint64_t clock);
 // Fails the jobs that have waited too long, or all jobs of a keeper that has ended.
@@ -111,9 +111,10 @@ void amqp_announcing_run(struct amqp_keeper *keeper);
 void amqp_announcing_stop(struct amqp_keeper *keeper);
 
 // copies.c
-void amqp_copies_note(struct amqp_keeper *keeper, const struct broker_folder_record *change);
+void amqp_copies_queue_change(struct amqp_keeper *keeper,
+                              const struct broker_folder_record *change);
 // Begins a round, unless one is under way. It answers the finished jobs at its end.
-void amqp_copies_run(struct amqp_keeper *keeper);
+void amqp_copies_flush(struct amqp_keeper *keeper);
 
 // travel.c
 void amqp_travel_open(struct amqp_server *server);

@@ -42,8 +42,8 @@ json_t *amqp_held_read(struct broker_definition_worker *worker, const struct amq
 }
 
 // Whether `cluster` has the policy. A cluster that has left the list counts as having it.
-static bool holds(struct broker_definition_worker *worker, const char *cluster,
-                  const struct amqp_policy_item *policy) {
+static bool has_policy(struct broker_definition_worker *worker, const char *cluster,
+                       const struct amqp_policy_item *policy) {
     struct rt_buf key = {0};
     if (!policy || (!rt_json_has_text(worker->clusters, cluster) &&
                     strcmp(cluster, broker_service_cluster(worker->service)) != 0))
@@ -84,14 +84,14 @@ static struct broker_definition_state queue_state(struct broker_definition_worke
 
 // ARRIVALS
 
-static const struct amqp_queue_item *harmed_find(struct broker_definition_worker *worker,
-                                                 const struct amqp_model *model,
-                                                 const struct amqp_policy_item *policy) {
+static const struct amqp_queue_item *harmed_queue_find(struct broker_definition_worker *worker,
+                                                       const struct amqp_model *model,
+                                                       const struct amqp_policy_item *policy) {
     for (const struct amqp_queue_item *at = model->queues; at; at = at->by_name.next) {
         const struct amqp_queue_terms terms = amqp_policies_preview(model, at, policy);
         if (!removes_more(&terms, &at->queue.terms)) continue;
         const char *source = queue_state(worker, at->queue.address.name, at->end->id).source;
-        if (!source || !holds(worker, source, policy)) return at;
+        if (!source || !has_policy(worker, source, policy)) return at;
     }
     return NULL;
 }
@@ -106,7 +106,7 @@ static rt_err policy_check(struct broker_definition_worker *worker, const struct
     policy.policy = amqp_policy_of(&record);
     policy.pattern = rt_search_new(record.pattern, NULL);
     if (!policy.pattern) return RT_OK;  // the change refuses it
-    const struct amqp_queue_item *harmed = harmed_find(worker, model, &policy);
+    const struct amqp_queue_item *harmed = harmed_queue_find(worker, model, &policy);
     rt_pattern_free(policy.pattern);
     if (!harmed) return RT_OK;
     return rt_why_set(why, RT_EREFUSED,
@@ -125,8 +125,8 @@ static rt_err queue_check(struct broker_definition_worker *worker,
     if (!removes_more(&item->queue.terms, &bare)) return RT_OK;
     const struct broker_definition_state state = queue_state(worker, item->queue.address.name, id);
     if (!state.source) return RT_ENOTFOUND;
-    if (!holds(worker, state.source, item->policy) ||
-        !holds(worker, state.source, item->operator_policy))
+    if (!has_policy(worker, state.source, item->policy) ||
+        !has_policy(worker, state.source, item->operator_policy))
         return rt_why_set(why, RT_EREFUSED,
                           "a policy here could remove its messages; delete that, or set it in %s "
                           "too",
@@ -148,6 +148,6 @@ rt_err amqp_limits_check(struct broker_definition_worker *worker, const struct a
     item.queue.address.name = request->name;
     item.queue.arguments = request->arguments;
     item.queue.terms = amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0});
-    amqp_policies_govern_queue(model, &item);
+    amqp_policies_apply_to_queue(model, &item);
     return queue_check(worker, &item, request->copied_id, why);
 }

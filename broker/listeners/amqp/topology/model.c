@@ -104,7 +104,7 @@ uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after) {
     return 0;
 }
 
-static void end_release(struct amqp_model *model, struct amqp_end *end) {
+static void end_free_if_unused(struct amqp_model *model, struct amqp_end *end) {
     if (end_is_known(end) || !rt_list_is_empty(&end->outgoing) || !rt_list_is_empty(&end->incoming))
         return;
     assert(model->ends);
@@ -112,7 +112,7 @@ static void end_release(struct amqp_model *model, struct amqp_end *end) {
     rt_free(end);
 }
 
-static void exchange_note_use(struct amqp_model *model, struct amqp_exchange_item *self) {
+static void exchange_mark_if_unused(struct amqp_model *model, struct amqp_exchange_item *self) {
     rt_list_remove(&self->item.link);
     if (self->exchange.is_auto_delete && self->item.version != 0 && !self->active_count)
         rt_list_push_back(&model->unused, &self->item.link);
@@ -136,7 +136,7 @@ static void binding_activate(struct amqp_model *model, struct amqp_binding_item 
     }
     rt_list_remove(&self->item.link);
     source->active_count++;
-    exchange_note_use(model, source);
+    exchange_mark_if_unused(model, source);
 }
 
 static void binding_deactivate(struct amqp_model *model, struct amqp_binding_item *self) {
@@ -148,7 +148,7 @@ static void binding_deactivate(struct amqp_model *model, struct amqp_binding_ite
     self->rule = NULL;
     rt_list_push_back(&model->orphans, &self->item.link);
     source->active_count--;
-    exchange_note_use(model, source);
+    exchange_mark_if_unused(model, source);
 }
 
 static void bindings_visit(struct amqp_model *model, const struct amqp_end *end,
@@ -159,11 +159,11 @@ static void bindings_visit(struct amqp_model *model, const struct amqp_end *end,
         visit(model, rt_container_of(node, struct amqp_binding_item, incoming));
 }
 
-static void end_vacate(struct amqp_model *model, struct amqp_end *end) {
+static void end_detach_item(struct amqp_model *model, struct amqp_end *end) {
     bindings_visit(model, end, binding_deactivate);
     end->exchange = NULL;
     end->queue = NULL;
-    end_release(model, end);
+    end_free_if_unused(model, end);
 }
 
 static void binding_add(struct amqp_model *model, struct amqp_binding_item *self,
@@ -184,9 +184,9 @@ static void binding_remove(struct amqp_model *model, struct amqp_binding_item *s
     binding_deactivate(model, self);
     if (self->alias) HASH_DELETE(by_alias, model->aliases, self);
     rt_list_remove(&self->outgoing);
-    end_release(model, self->source);
+    end_free_if_unused(model, self->source);
     rt_list_remove(&self->incoming);
-    end_release(model, self->destination);
+    end_free_if_unused(model, self->destination);
 }
 
 // EXCHANGES, QUEUES AND POLICIES
@@ -209,14 +209,14 @@ static void exchange_add(struct amqp_model *model, struct amqp_exchange_item *se
     self->end->exchange = self;
     unsigned hash = hash_of(model, name);
     HASH_ADD_KEYPTR_BYHASHVALUE(by_name, model->exchanges, name.data, name.size, hash, self);
-    amqp_policies_govern_exchange(model, self);
+    amqp_policies_apply_to_exchange(model, self);
     bindings_visit(model, self->end, binding_activate);
-    exchange_note_use(model, self);
+    exchange_mark_if_unused(model, self);
 }
 
 static void exchange_remove(struct amqp_model *model, struct amqp_exchange_item *self) {
     HASH_DELETE(by_name, model->exchanges, self);
-    end_vacate(model, self->end);
+    end_detach_item(model, self->end);
     assert(!self->router.root);
 }
 
@@ -255,7 +255,7 @@ static void queue_add(struct amqp_model *model, struct amqp_queue_item *self,
         rt_list_push_back(&model->fed, &self->item.link);
     unsigned hash = hash_of(model, name);
     HASH_ADD_KEYPTR_BYHASHVALUE(by_name, model->queues, name.data, name.size, hash, self);
-    amqp_policies_govern_queue(model, self);
+    amqp_policies_apply_to_queue(model, self);
     bindings_visit(model, self->end, binding_activate);
 }
 
@@ -263,9 +263,9 @@ static void queue_remove(struct amqp_model *model, struct amqp_queue_item *self,
                          enum amqp_queue_news news) {
     if (self->end) {
         HASH_DELETE(by_name, model->queues, self);
-        end_vacate(model, self->end);
+        end_detach_item(model, self->end);
         self->end = NULL;
-        amqp_queue_watches_tell(self, news);
+        amqp_queue_watches_notify(self, news);
     }
     model->resident_size -= self->topic.capacity + self->pulsar_topic.capacity;
     rt_buf_fini(&self->topic);
@@ -369,8 +369,8 @@ static void item_remove(struct amqp_model *model, struct amqp_item *item,
 
 // Whether a record may be applied. Its key must match it, which keeps names unique, and an exchange
 // or queue never changes under its id.
-static bool is_acceptable(const struct amqp_model *model, struct rt_bytes key,
-                          const struct amqp_record *record) {
+static bool record_is_valid(const struct amqp_model *model, struct rt_bytes key,
+                            const struct amqp_record *record) {
     if (key.data[strlen(AMQP_RECORD_PREFIX)] != record->kind) return false;
     if (record->kind == AMQP_RECORD_BINDING) return true;
     struct amqp_key expected = amqp_record_key(record);
@@ -401,11 +401,11 @@ rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_rec
     if (former && change->exists && rt_bytes_equal(former->data, change->data)) {
         former->version = change->version;
         former->seen_at = model->clock;
-        if (former->kind == AMQP_RECORD_EXCHANGE) exchange_note_use(model, (void *)former);
+        if (former->kind == AMQP_RECORD_EXCHANGE) exchange_mark_if_unused(model, (void *)former);
         return RT_OK;
     }
     bool is_unreadable = change->exists && (amqp_record_decode(change->data, &record) ||
-                                            !is_acceptable(model, change->key, &record));
+                                            !record_is_valid(model, change->key, &record));
     if (former && is_unreadable) return RT_ECORRUPT;
     if (former) item_remove(model, former, change->was_lost ? AMQP_NEWS_LOST : AMQP_NEWS_DELETED);
     if (change->exists) {

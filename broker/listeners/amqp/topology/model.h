@@ -139,8 +139,9 @@ static inline bool amqp_terms_drop_head(const struct amqp_queue_terms *terms) {
 }
 
 // policies.c. These two choose the policies of a new item, and derive what follows from them.
-void amqp_policies_govern_queue(const struct amqp_model *model, struct amqp_queue_item *item);
-void amqp_policies_govern_exchange(const struct amqp_model *model, struct amqp_exchange_item *item);
+void amqp_policies_apply_to_queue(const struct amqp_model *model, struct amqp_queue_item *item);
+void amqp_policies_apply_to_exchange(const struct amqp_model *model,
+                                     struct amqp_exchange_item *item);
 // Returns the terms that the queue would have if `policy` were put.
 struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
                                               const struct amqp_queue_item *item,
@@ -148,7 +149,7 @@ struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
 // Called when `former` has left the model's list and `added` has joined it. Either may be NULL.
 void amqp_policies_replace(const struct amqp_model *model, const struct amqp_policy_item *former,
                            const struct amqp_policy_item *added);
-void amqp_queue_watches_tell(struct amqp_queue_item *item, enum amqp_queue_news news);
+void amqp_queue_watches_notify(struct amqp_queue_item *item, enum amqp_queue_news news);
 
 // route.c
 struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_message *message);

@@ -186,7 +186,7 @@ static enum proto_amqp_code typed_queue_declare(const struct planner *self) {
 
 // Whether the vhost's default queue type applies. An existing classic queue keeps its type, so that
 // a new default locks no client out.
-static bool takes_default_type(const struct planner *self) {
+static bool needs_default_type(const struct planner *self) {
     const struct amqp_change_request *request = self->request;
     struct proto_amqp_value type;
     if (!self->model->default_type || request->copied_id || !request->name.size ||
@@ -199,7 +199,7 @@ static bool takes_default_type(const struct planner *self) {
 
 // The default type is stored with the queue's arguments, since the vhost's default may change.
 static enum proto_amqp_code queue_declare(const struct planner *self) {
-    if (!takes_default_type(self)) return typed_queue_declare(self);
+    if (!needs_default_type(self)) return typed_queue_declare(self);
     struct amqp_change_request request = *self->request;
     struct planner typed = *self;
     struct rt_buf arguments = {0};
@@ -212,7 +212,7 @@ static enum proto_amqp_code queue_declare(const struct planner *self) {
     return code;
 }
 
-static bool is_candidate(const struct amqp_end *end) {
+static bool is_choice_candidate(const struct amqp_end *end) {
     rt_list_each (node, &end->incoming) {
         const struct amqp_binding_item *binding =
             rt_container_of(node, struct amqp_binding_item, incoming);
@@ -248,7 +248,7 @@ static enum proto_amqp_code queue_delete(const struct planner *self) {
         // repeatedly.
         if (binding->rule) item_delete(self->plan, &binding->item);
     }
-    self->plan->deletes_candidate = is_candidate(current->end);
+    self->plan->deletes_candidate = is_choice_candidate(current->end);
     item_delete(self->plan, &current->item);
     marker_edit(self->plan, BROKER_FOLDER_DELETE, current->end->id);
     if (current->topic.size) tombstone_create(self, current);
@@ -339,7 +339,7 @@ static enum proto_amqp_code record_put(const struct planner *self,
 }
 
 // An empty value in the request removes the field.
-static void metadata_put(const struct planner *self, const char *name, struct rt_buf *out) {
+static void metadata_field_write(const struct planner *self, const char *name, struct rt_buf *out) {
     struct proto_amqp_value value;
     bool is_set = proto_amqp_table_find(self->request->arguments, rt_bytes_of(name), &value) ||
                   proto_amqp_table_find(self->model->defaults, rt_bytes_of(name), &value);
@@ -352,8 +352,8 @@ static enum proto_amqp_code vhost_put(const struct planner *self) {
     if (!type.size && self->model->default_type) type = rt_bytes_of(self->model->default_type);
     if (type.size && !rt_bytes_equal(type, RT_BYTES_LITERAL("classic")))
         proto_amqp_put_string(&arguments, "x-queue-type", type);
-    metadata_put(self, "description", &arguments);
-    metadata_put(self, "tags", &arguments);
+    metadata_field_write(self, "description", &arguments);
+    metadata_field_write(self, "tags", &arguments);
     const struct amqp_record record = {.kind = AMQP_RECORD_DEFAULTS,
                                        .name = RT_BYTES_LITERAL(AMQP_DEFAULTS_NAME),
                                        .arguments = rt_buf_bytes(&arguments)};
@@ -396,9 +396,9 @@ static const char *kind_of(const struct amqp_change_request *request) {
     return request->is_to_exchange ? "exchange" : actions[request->action].kind;
 }
 
-enum proto_amqp_code amqp_plan_make(struct amqp_plan *plan, const struct amqp_model *model,
-                                    const struct amqp_intent *intent,
-                                    struct proto_amqp_error *error) {
+enum proto_amqp_code amqp_plan_build(struct amqp_plan *plan, const struct amqp_model *model,
+                                     const struct amqp_intent *intent,
+                                     struct proto_amqp_error *error) {
     const struct amqp_change_request *request = &intent->request;
     const struct planner self = {plan,
                                  model,
@@ -461,7 +461,7 @@ enum proto_amqp_code amqp_change_check(const struct amqp_change_request *request
     if (request->action != AMQP_DECLARE_EXCHANGE && request->action != AMQP_DECLARE_QUEUE)
         return PROTO_AMQP_OK;
     amqp_model_init(&empty, space, vhost_name, 0);
-    if (!request->is_passive) amqp_plan_make(&plan, &empty, &intent, error);
+    if (!request->is_passive) amqp_plan_build(&plan, &empty, &intent, error);
     amqp_plan_fini(&plan);
     amqp_model_fini(&empty);
     return error->code;

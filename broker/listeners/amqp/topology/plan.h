@@ -44,9 +44,9 @@ struct amqp_plan {
 };
 // The request must have passed amqp_request_prepare. Success without edits means that there is
 // nothing to do.
-enum proto_amqp_code amqp_plan_make(struct amqp_plan *plan, const struct amqp_model *model,
-                                    const struct amqp_intent *intent,
-                                    struct proto_amqp_error *error);
+enum proto_amqp_code amqp_plan_build(struct amqp_plan *plan, const struct amqp_model *model,
+                                     const struct amqp_intent *intent,
+                                     struct proto_amqp_error *error);
 // Adds the deletion of an orphan, a tombstone, or an exchange that has not been bound since.
 void amqp_plan_add_removal(struct amqp_plan *plan, const struct amqp_item *item);
 void amqp_plan_fini(struct amqp_plan *plan);

@@ -39,7 +39,7 @@ static bool suits_streams(struct rt_bytes definition) {
     return true;
 }
 
-static bool applies(const struct amqp_policy_item *item, struct subject subject) {
+static bool policy_applies(const struct amqp_policy_item *item, struct subject subject) {
     struct rt_bytes to = item->policy.apply_to;
     if (item->policy.is_of_operator != subject.is_for_operator || !subject.name.size) return false;
     if (subject.is_stream && !suits_streams(item->policy.definition)) return false;
@@ -55,7 +55,7 @@ static bool outranks(const struct amqp_policy_item *a, const struct amqp_policy_
     return rt_bytes_compare(a->policy.name, b->policy.name) <= 0;
 }
 
-static bool is_namesake(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {
+static bool is_same_policy(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {
     return a && b && a->policy.is_of_operator == b->policy.is_of_operator &&
            rt_bytes_equal(a->policy.name, b->policy.name);
 }
@@ -65,11 +65,12 @@ static bool is_namesake(const struct amqp_policy_item *a, const struct amqp_poli
 static const struct amqp_policy_item *policy_choose(const struct amqp_model *model,
                                                     struct subject subject,
                                                     const struct amqp_policy_item *put) {
-    const struct amqp_policy_item *best = put && applies(put, subject) ? put : NULL;
+    const struct amqp_policy_item *best = put && policy_applies(put, subject) ? put : NULL;
     rt_list_each (node, &model->policies) {
         const struct amqp_policy_item *item =
             rt_container_of(node, struct amqp_policy_item, item.link);
-        if (!is_namesake(item, put) && outranks(item, best) && applies(item, subject)) best = item;
+        if (!is_same_policy(item, put) && outranks(item, best) && policy_applies(item, subject))
+            best = item;
     }
     return best;
 }
@@ -93,7 +94,7 @@ static void alternate_derive(struct amqp_exchange_item *item) {
     item->alternate = is_set && value.kind == PROTO_AMQP_STRING ? value.bytes : RT_BYTES(NULL, 0);
 }
 
-void amqp_policies_govern_queue(const struct amqp_model *model, struct amqp_queue_item *item) {
+void amqp_policies_apply_to_queue(const struct amqp_model *model, struct amqp_queue_item *item) {
     item->policy = policy_choose(model, queue_subject(item, false), NULL);
     item->operator_policy = policy_choose(model, queue_subject(item, true), NULL);
     if (item->policy || item->operator_policy) terms_derive(item);
@@ -105,7 +106,7 @@ struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
     const bool is_of_operator = policy->policy.is_of_operator;
     const struct subject subject = queue_subject(item, is_of_operator);
     const struct amqp_policy_item *chosen[] = {item->policy, item->operator_policy};
-    if (!is_namesake(chosen[is_of_operator], policy) && !applies(policy, subject))
+    if (!is_same_policy(chosen[is_of_operator], policy) && !policy_applies(policy, subject))
         return item->queue.terms;
     chosen[is_of_operator] = policy_choose(model, subject, policy);
     return amqp_queue_terms_of(
@@ -113,14 +114,14 @@ struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
         (struct amqp_queue_policies){definition_of(chosen[0]), definition_of(chosen[1])});
 }
 
-void amqp_policies_govern_exchange(const struct amqp_model *model,
-                                   struct amqp_exchange_item *item) {
+void amqp_policies_apply_to_exchange(const struct amqp_model *model,
+                                     struct amqp_exchange_item *item) {
     item->policy = policy_choose(model, exchange_subject(item), NULL);
     alternate_derive(item);
 }
 
 // A callback may end any watch, so each watch is removed from `untold` before it is called.
-void amqp_queue_watches_tell(struct amqp_queue_item *item, enum amqp_queue_news news) {
+void amqp_queue_watches_notify(struct amqp_queue_item *item, enum amqp_queue_news news) {
     struct rt_list untold, *node;
     rt_list_init(&untold);
     rt_list_splice(&untold, &item->watches);
@@ -137,9 +138,9 @@ struct replacement {
 };
 
 // Returns whether the choice has changed. All patterns are tried only if the chosen policy is gone.
-static bool choice_revise(const struct replacement *change, struct subject subject,
-                          const struct amqp_policy_item **chosen) {
-    if (change->added && outranks(change->added, *chosen) && applies(change->added, subject))
+static bool chosen_policy_update(const struct replacement *change, struct subject subject,
+                                 const struct amqp_policy_item **chosen) {
+    if (change->added && outranks(change->added, *chosen) && policy_applies(change->added, subject))
         *chosen = change->added;
     else if (change->former && *chosen == change->former)
         *chosen = policy_choose(change->model, subject, NULL);
@@ -152,13 +153,14 @@ void amqp_policies_replace(const struct amqp_model *model, const struct amqp_pol
                            const struct amqp_policy_item *added) {
     const struct replacement change = {model, former, added};
     for (struct amqp_exchange_item *item = model->exchanges; item; item = item->by_name.next) {
-        if (choice_revise(&change, exchange_subject(item), &item->policy)) alternate_derive(item);
+        if (chosen_policy_update(&change, exchange_subject(item), &item->policy))
+            alternate_derive(item);
     }
     for (struct amqp_queue_item *item = model->queues; item; item = item->by_name.next) {
-        if (!choice_revise(&change, queue_subject(item, false), &item->policy) &&
-            !choice_revise(&change, queue_subject(item, true), &item->operator_policy))
+        if (!chosen_policy_update(&change, queue_subject(item, false), &item->policy) &&
+            !chosen_policy_update(&change, queue_subject(item, true), &item->operator_policy))
             continue;
         terms_derive(item);
-        amqp_queue_watches_tell(item, AMQP_NEWS_TERMS);
+        amqp_queue_watches_notify(item, AMQP_NEWS_TERMS);
     }
 }

@@ -10,7 +10,7 @@
 enum { BINDINGS_MAX = 1000, BINDINGS_BYTES_MAX = 64 << 10 };
 
 // Returns an empty name if no queue has this topic.
-static struct rt_bytes queue_of(const struct broker_name *topic, struct rt_arena *arena) {
+static struct rt_bytes queue_name_of(const struct broker_name *topic, struct rt_arena *arena) {
     struct rt_buf queue = {0}, full = {0};
     amqp_topic_queue(topic->local, &queue);
     amqp_queue_topic(broker_name_namespace(topic), rt_buf_bytes(&queue), &full);
@@ -29,10 +29,10 @@ static const char *path_of(const struct broker_name *topic, struct amqp_key key,
     return rt_arena_print(arena, BROKER_FOLDERS_PATH "/%.*s/%s", AMQP_TEXT(space), key.text);
 }
 
-static bool locate(const struct broker_name *topic, uint64_t id, struct rt_arena *arena,
-                   const char *paths[BROKER_QUEUE_RECORDS]) {
+static bool paths_build(const struct broker_name *topic, uint64_t id, struct rt_arena *arena,
+                        const char *paths[BROKER_QUEUE_RECORDS]) {
     struct amqp_record record = {
-        .kind = AMQP_RECORD_QUEUE, .name = queue_of(topic, arena), .id = id};
+        .kind = AMQP_RECORD_QUEUE, .name = queue_name_of(topic, arena), .id = id};
     if (!record.name.size) return false;
     paths[0] = path_of(topic, amqp_record_key(&record), arena);
     record.kind = AMQP_RECORD_TOMBSTONE;
@@ -40,7 +40,7 @@ static bool locate(const struct broker_name *topic, uint64_t id, struct rt_arena
     return true;
 }
 
-static bool declares(struct rt_bytes stored, uint64_t id, bool *is_temporary) {
+static bool declares_queue_id(struct rt_bytes stored, uint64_t id, bool *is_temporary) {
     struct amqp_record record;
     if (amqp_record_decode(stored, &record) || record.id != id) return false;
     const struct amqp_queue_terms terms =
@@ -50,13 +50,14 @@ static bool declares(struct rt_bytes stored, uint64_t id, bool *is_temporary) {
     return true;
 }
 
-static bool renew(struct rt_bytes stored, const struct broker_name *topic, uint64_t id,
-                  struct rt_arena *arena, struct broker_queue_record made[BROKER_QUEUE_RECORDS]) {
+static bool records_rebuild(struct rt_bytes stored, const struct broker_name *topic, uint64_t id,
+                            struct rt_arena *arena,
+                            struct broker_queue_record made[BROKER_QUEUE_RECORDS]) {
     struct amqp_record record;
     struct rt_buf data = {0};
     if (amqp_record_decode(stored, &record)) return false;
     record.kind = AMQP_RECORD_QUEUE;
-    record.name = queue_of(topic, arena);
+    record.name = queue_name_of(topic, arena);
     record.id = id;
     if (!record.name.size) return false;
     amqp_record_encode(&record, &data);
@@ -103,8 +104,9 @@ static struct broker_queue_binding binding_of(const struct amqp_record *record,
     return binding;
 }
 
-static struct broker_queue_bindings rebind(struct rt_bytes stored, const struct broker_name *topic,
-                                           uint64_t id, struct rt_arena *arena) {
+static struct broker_queue_bindings bindings_rebuild(struct rt_bytes stored,
+                                                     const struct broker_name *topic, uint64_t id,
+                                                     struct rt_arena *arena) {
     struct broker_queue_bindings all = {0};
     struct amqp_record queue;
     if (amqp_record_decode(stored, &queue)) return all;
@@ -124,4 +126,5 @@ static struct broker_queue_bindings rebind(struct rt_bytes stored, const struct 
     }
 }
 
-const struct broker_queue_records amqp_queue_records = {locate, declares, renew, rebind};
+const struct broker_queue_records amqp_queue_records = {paths_build, declares_queue_id,
+                                                        records_rebuild, bindings_rebuild};

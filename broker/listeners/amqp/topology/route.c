@@ -40,7 +40,7 @@ static uint64_t delay_of(const struct amqp_message *message) {
     return delay_ms <= DELAY_MS_MAX ? delay_ms : 0;
 }
 
-static void end_reach(struct amqp_model *model, struct amqp_end *end, uint64_t delay_ms) {
+static void destination_add(struct amqp_model *model, struct amqp_end *end, uint64_t delay_ms) {
     if (end->reached_by == model->route_count) return;
     end->reached_by = model->route_count;
     if (end->queue) {
@@ -52,13 +52,13 @@ static void end_reach(struct amqp_model *model, struct amqp_end *end, uint64_t d
     }
 }
 
-static void named_queues_reach(struct amqp_model *model, const struct amqp_message *message,
-                               struct amqp_route *route) {
+static void named_queues_add(struct amqp_model *model, const struct amqp_message *message,
+                             struct amqp_route *route) {
     struct rt_bytes key;
     for (struct amqp_key_walk keys = amqp_message_keys(message);
          amqp_message_next_key(&keys, &key);) {
         const struct amqp_queue_item *queue = amqp_model_queue(model, key);
-        if (queue) end_reach(model, queue->end, 0);
+        if (queue) destination_add(model, queue->end, 0);
         route->needs_sync |= !queue;
     }
 }
@@ -69,7 +69,7 @@ static bool is_local(const struct amqp_model *model, const struct amqp_end *end)
                           rt_bytes_equal(end->queue->queue.broker, rt_buf_bytes(&model->broker)));
 }
 
-static uint64_t chance_draw(const struct amqp_model *model, struct rt_bytes exchange) {
+static uint64_t random_draw(const struct amqp_model *model, struct rt_bytes exchange) {
     return model->identity ? rt_siphash(0, model->identity, exchange)
                            : rt_siphash(model->secret, model->route_count, exchange);
 }
@@ -81,7 +81,7 @@ static struct amqp_end *destination_choose(struct amqp_model *model,
     const struct amqp_exchange *exchange = &item->exchange;
     const bool is_random = item->router.kind == AMQP_ROUTER_RANDOM;
     struct amqp_choice choice = {.hash = is_random
-                                             ? chance_draw(model, exchange->name)
+                                             ? random_draw(model, exchange->name)
                                              : amqp_hash_message(exchange->arguments, message)};
     model->matches.steps_left -= (int64_t)item->active_count;
     if (!is_random && exchange->arguments.size)
@@ -102,12 +102,13 @@ static bool bindings_follow(struct amqp_model *model, struct hop hop,
     struct amqp_matches *matches = &model->matches;
     if (amqp_router_kind_chooses(hop.exchange->router.kind)) {
         struct amqp_end *chosen = destination_choose(model, hop.exchange, message);
-        if (chosen) end_reach(model, chosen, hop.delay_ms);
+        if (chosen) destination_add(model, chosen, hop.delay_ms);
         route->has_choice |= chosen != NULL;
         return chosen != NULL;
     }
     amqp_router_match(&hop.exchange->router, message, matches);
-    for (size_t i = 0; i < matches->count; i++) end_reach(model, matches->targets[i], hop.delay_ms);
+    for (size_t i = 0; i < matches->count; i++)
+        destination_add(model, matches->targets[i], hop.delay_ms);
     return matches->count > 0;
 }
 
@@ -121,7 +122,7 @@ static void hop_follow(struct amqp_model *model, struct hop hop, const struct am
     if (bindings_follow(model, hop, message, route) || !hop.exchange->alternate.size) return;
     const struct amqp_exchange_item *alternate =
         amqp_model_exchange(model, hop.exchange->alternate);
-    if (alternate) end_reach(model, alternate->end, hop.delay_ms);
+    if (alternate) destination_add(model, alternate->end, hop.delay_ms);
     route->needs_sync = true;
 }
 
@@ -138,9 +139,9 @@ struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_m
     rt_buf_clear(&model->hops);
     rt_buf_clear(&model->targets);
     if (message->exchange.size)
-        end_reach(model, first->end, 0);
+        destination_add(model, first->end, 0);
     else
-        named_queues_reach(model, message, &route);
+        named_queues_add(model, message, &route);
     for (size_t at = 0; at < model->hops.size; at += sizeof(struct hop)) {
         struct hop hop;
         memcpy(&hop, model->hops.data + at, sizeof(hop));

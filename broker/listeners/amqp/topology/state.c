@@ -20,7 +20,7 @@ static struct amqp_vhost_hold *hold_pop(struct rt_list *holds) {
     return node ? rt_container_of(node, struct amqp_vhost_hold, link) : NULL;
 }
 
-static void holds_answer(struct amqp_vhost *vhost) {
+static void holders_notify(struct amqp_vhost *vhost) {
     struct amqp_vhost_hold *hold;
     while ((vhost->is_ready || vhost->end) && (hold = hold_pop(&vhost->opening)) != NULL) {
         if (vhost->end)
@@ -56,7 +56,7 @@ void amqp_syncs_complete(struct rt_list *syncs, rt_err err) {
 
 static void on_step(struct rt_flush *flush) {
     struct amqp_vhost *vhost = rt_container_of(flush, struct amqp_vhost, step);
-    holds_answer(vhost);
+    holders_notify(vhost);
     if (!vhost->end || vhost->job_count) return;
     amqp_syncs_complete(&vhost->next_syncs, RT_ECANCELED);
     if (rt_list_is_empty(&vhost->holds) && rt_list_is_empty(&vhost->told) &&

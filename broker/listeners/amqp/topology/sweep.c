@@ -30,7 +30,7 @@ static void on_written(struct broker_folder_write *write, rt_err err) {
     if (err) sweep_sync(keeper);
 }
 
-static void settled_items_add(struct amqp_sweep *sweep, const struct rt_list *items) {
+static void synced_removals_add(struct amqp_sweep *sweep, const struct rt_list *items) {
     rt_list_each (node, items) {
         const struct amqp_item *item = rt_container_of(node, struct amqp_item, link);
         if (sweep->plan.count >= EDITS_MAX) return;
@@ -42,13 +42,13 @@ static void settled_items_add(struct amqp_sweep *sweep, const struct rt_list *it
 static void sweep_plan(struct amqp_keeper *keeper) {
     const struct amqp_model *model = &keeper->vhost->model;
     struct amqp_sweep *sweep = &keeper->sweep;
-    settled_items_add(sweep, &model->unused);
+    synced_removals_add(sweep, &model->unused);
     if (sweep->plan.count) return;
     amqp_jobs_end_cascades(keeper,
                            rt_list_is_empty(&model->unused) ? UINT64_MAX : sweep->settled_clock);
     if (!rt_list_is_empty(&keeper->cascading)) return;
-    settled_items_add(sweep, &model->orphans);
-    settled_items_add(sweep, &model->discarded);
+    synced_removals_add(sweep, &model->orphans);
+    synced_removals_add(sweep, &model->discarded);
 }
 
 // Nothing is swept while a record is unreadable: it may be the missing end of a binding, or the

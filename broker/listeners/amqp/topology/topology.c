@@ -74,7 +74,7 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
 }
 
 // Replies at once if the vhost is not open here, since opening it later begins with a sync.
-static void on_request(struct broker_remote_request *remote) {
+static void on_sync_request(struct broker_remote_request *remote) {
     struct amqp_server *server = remote->context;
     if (server->is_stopping || !amqp_vhost_find(server, remote->bytes))
         return broker_remote_answer(remote, NULL, RT_BYTES(NULL, 0));
@@ -84,9 +84,9 @@ static void on_request(struct broker_remote_request *remote) {
     amqp_vhost_open(&request->hold, server, remote->bytes);
 }
 
-static void syncs_serve(struct amqp_server *server) {
+static void sync_handler_add(struct amqp_server *server) {
     const struct broker_remote_handler handler = {
-        .name = AMQP_SYNC_HANDLER, .run = on_request, .context = server, .is_of_broker = true};
+        .name = AMQP_SYNC_HANDLER, .run = on_sync_request, .context = server, .is_of_broker = true};
     broker_remote_handler_add(server->service, &handler);
 }
 
@@ -97,7 +97,7 @@ void amqp_topology_open(struct amqp_server *server) {
     topology->refs = 1;
     rt_list_init(&topology->ended);
     rt_machine_entropy(rt_loop_machine(server->loop), &topology->secret, sizeof(topology->secret));
-    syncs_serve(server);
+    sync_handler_add(server);
     if (server != server->all) return;
     amqp_walk_open(server);
     amqp_travel_open(server);

@@ -38,11 +38,11 @@ static void worker_resume(struct worker *self) {
 
 // LOCAL DEFINITIONS
 
-static void key_report(void *outer, const char *key) {
+static void key_report_changed(void *outer, const char *key) {
     broker_definition_changed(outer, key);
 }
 
-static void key_list(void *outer, const char *key) {
+static void key_report_found(void *outer, const char *key) {
     broker_definition_found(outer, key);
 }
 
@@ -55,21 +55,23 @@ static void offers_visit(const struct worker *self, amqp_definition_key_fn *visi
 static void on_record(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes) {
     const struct worker *self = rt_container_of(watch, struct worker, watch);
     if (self->regions.region.sharing.keeps_queues_local) return;
-    amqp_definition_keys_visit(item, goes, key_report, self->outer);
-    if (item->kind == AMQP_RECORD_POLICY) amqp_held_key_visit(self->outer, item, key_report);
-    if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report);
+    amqp_definition_keys_visit(item, goes, key_report_changed, self->outer);
+    if (item->kind == AMQP_RECORD_POLICY)
+        amqp_held_key_visit(self->outer, item, key_report_changed);
+    if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report_changed);
 }
 
-static void list_run(struct worker *self) {
+static void definitions_list(struct worker *self) {
     rt_list_each (node, &self->hold.vhost->model.policies)
-        amqp_held_key_visit(self->outer, rt_container_of(node, struct amqp_item, link), key_list);
+        amqp_held_key_visit(self->outer, rt_container_of(node, struct amqp_item, link),
+                            key_report_found);
     for (const struct amqp_item *item = self->hold.vhost->model.items; item; item = item->hh.next) {
         const struct amqp_binding_item *binding = (const void *)item;
         // A binding's keys are listed with its exchange or queue, unless both ends are built in.
         if (item->kind != AMQP_RECORD_BINDING || binding->destination->id < AMQP_BUILT_IN_IDS)
-            amqp_definition_keys_visit(item, false, key_list, self->outer);
+            amqp_definition_keys_visit(item, false, key_report_found, self->outer);
     }
-    offers_visit(self, key_list);
+    offers_visit(self, key_report_found);
     operation_end(self, RT_OK, NULL);
 }
 
@@ -81,7 +83,7 @@ static json_t *twin_read(struct worker *self, uint64_t own, uint64_t other) {
     return is_confirmed || json_object_get(self->offers, self->outer->key) ? json_object() : NULL;
 }
 
-static void read_run(struct worker *self) {
+static void definition_read(struct worker *self) {
     const struct amqp_model *model = &self->hold.vhost->model;
     struct broker_definition_worker *outer = self->outer;
     uint64_t own, other;
@@ -120,7 +122,7 @@ static void offer_add(struct worker *self, const char *key) {
     broker_definition_changed(self->outer, key);
 }
 
-static void apply_run(struct worker *self) {
+static void definition_apply(struct worker *self) {
     struct amqp_arrival arrival = {
         .key = self->outer->key,
         .value = self->outer->value,
@@ -186,7 +188,7 @@ static void on_step(struct rt_flush *flush) {
     struct worker *self = rt_container_of(flush, struct worker, step);
     if (!self->operation || self->is_waiting || !self->regions.region.is_known) return;
     if (self->regions.region.sharing.keeps_queues_local)
-        return operation_end(self, self->operation == list_run ? RT_OK : RT_EUNSUPPORTED,
+        return operation_end(self, self->operation == definitions_list ? RT_OK : RT_EUNSUPPORTED,
                              "the namespace keeps its queues local here");
     if (self->is_synced && !self->hold.vhost->end) return self->operation(self);
     vhost_close(self);
@@ -211,15 +213,15 @@ static void operation_begin(struct broker_definition_worker *outer,
 }
 
 static void worker_list(struct broker_definition_worker *outer) {
-    operation_begin(outer, list_run);
+    operation_begin(outer, definitions_list);
 }
 
 static void worker_read(struct broker_definition_worker *outer) {
-    operation_begin(outer, read_run);
+    operation_begin(outer, definition_read);
 }
 
 static void worker_apply(struct broker_definition_worker *outer) {
-    operation_begin(outer, apply_run);
+    operation_begin(outer, definition_apply);
 }
 
 static void worker_open(struct broker_definition_worker *outer) {
@@ -249,7 +251,7 @@ static void worker_close(struct broker_definition_worker *outer) {
 
 // QUEUES IN MEMORY. Each broker reports its own.
 
-static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+static void gaps_report(struct broker_gap_source *source, struct broker_gap_report *report) {
     const struct amqp_topology *topology = rt_container_of(source, struct amqp_topology, gaps);
     for (const struct amqp_vhost *vhost = topology->vhosts; vhost; vhost = vhost->hh.next) {
         if (!vhost->regions.region.replicates) continue;
@@ -284,7 +286,7 @@ void amqp_travel_open(struct amqp_server *server) {
                                                        .read = worker_read,
                                                        .apply = worker_apply};
     broker_definitions_register(server->service, &kind, server);
-    server->topology->gaps.tell = gaps_tell;
+    server->topology->gaps.tell = gaps_report;
     rt_list_push_back(broker_service_gap_sources(server->service), &server->topology->gaps.link);
 }
 

@@ -56,7 +56,8 @@ static void walk_free_if_done(struct amqp_walk *walk) {
 
 // VISITS
 
-static void visit_plan(struct amqp_walk *walk, struct amqp_queue_item *item, bool needs_messages) {
+static void visit_enqueue(struct amqp_walk *walk, struct amqp_queue_item *item,
+                          bool needs_messages) {
     struct visit *visit = RT_NEW(struct visit);
     *visit = (struct visit){.walk = walk,
                             .queue = amqp_queue_definition_copy(&item->queue),
@@ -70,7 +71,7 @@ static void visit_plan(struct amqp_walk *walk, struct amqp_queue_item *item, boo
     rt_list_push_back(&walk->planned, &visit->link);
 }
 
-static void tombstone_settle(const struct visit *visit) {
+static void tombstone_record_outcome(const struct visit *visit) {
     struct amqp_vhost *vhost = amqp_vhost_find(visit->walk->server, visit->queue->address.space);
     struct amqp_item *item =
         vhost ? amqp_model_item(&vhost->model, rt_bytes_of(visit->key.text)) : NULL;
@@ -84,7 +85,7 @@ static void tombstone_settle(const struct visit *visit) {
 }
 
 static void visit_end(struct visit *visit) {
-    if (visit->is_tombstone) tombstone_settle(visit);
+    if (visit->is_tombstone) tombstone_record_outcome(visit);
     visit->walk->discard_count -= visit->is_tombstone;
     visit->walk->visit_count--;
     rt_free(visit->queue);
@@ -124,7 +125,7 @@ static void visit_finish(void *context, bool starts) {
     visit_return(visit);
 }
 
-static void visit_run(struct rt_task *task) {
+static void queue_visit(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
     const struct amqp_queue_definition *queue = visit->queue;
     struct amqp_server *server = visit->server;
@@ -146,7 +147,7 @@ static void visit_send(struct visit *visit, unsigned loop) {
     const struct amqp_server *first = visit->walk->server;
     if (loop >= first->service->count) return visit_end(visit);
     visit->server = &first->all[loop];
-    rt_task_init(&visit->task, visit_run, "amqp.visit");
+    rt_task_init(&visit->task, queue_visit, "amqp.visit");
     rt_post(visit->server->loop, &visit->task);
 }
 
@@ -223,13 +224,13 @@ static void vhost_walk(struct amqp_walk *walk, struct amqp_keeper *keeper) {
     for (struct amqp_queue_item *item = model->queues; item; item = item->by_name.next) {
         bool is_metered = gets_metrics(walk, &item->queue) && meters;
         bool has_timers = needs_visit(keeper, &item->queue);
-        if (has_timers || is_metered) visit_plan(walk, item, !has_timers);
+        if (has_timers || is_metered) visit_enqueue(walk, item, !has_timers);
     }
     rt_list_each (node, &model->tombstones) {
         struct amqp_queue_item *item = rt_container_of(node, struct amqp_queue_item, item.link);
         if (walk->discard_count == DISCARDS_MAX) break;
         if (!item->is_discarding && item->item.seen_at <= keeper->walked_clock)
-            visit_plan(walk, item, false);
+            visit_enqueue(walk, item, false);
     }
     keeper->walked_clock = model->clock;
     keeper->sweep.is_wanted = true;

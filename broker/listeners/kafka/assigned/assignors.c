@@ -24,15 +24,15 @@ static bool is_less_loaded(const void *a, const void *b, const void *balance) {
     return left < right;
 }
 
-static void place_note(const void *member, size_t at, const void *balance) {
+static void heap_index_record(const void *member, size_t at, const void *balance) {
     const struct balance *self = balance;
     self->places[*(const uint32_t *)member] = (uint32_t)at;
 }
 
 // Moves the member at `place` to where its load belongs.
-static void heap_settle(struct balance *self, uint32_t place) {
+static void heap_sift(struct balance *self, uint32_t place) {
     const uint32_t member = self->heap[place];
-    const struct rt_pqueue_order order = {sizeof(member), is_less_loaded, place_note, self};
+    const struct rt_pqueue_order order = {sizeof(member), is_less_loaded, heap_index_record, self};
     rt_pqueue_settle(order, self->heap, self->heap_count, place, &member);
 }
 
@@ -41,23 +41,23 @@ static void heap_fill(struct balance *self, const struct kafka_assignor_topic *t
     for (uint32_t i = 0; i < topic->subscriber_count; i++) {
         self->heap[i] = topic->subscribers[i];
         self->heap_count = i + 1;
-        heap_settle(self, i);
+        heap_sift(self, i);
     }
 }
 
 // UNIFORM
 
-static uint32_t least_loaded_take(struct balance *self) {
+static uint32_t least_loaded_assign(struct balance *self) {
     uint32_t member = self->heap[0];
     self->loads[member]++;
-    heap_settle(self, 0);
+    heap_sift(self, 0);
     return member;
 }
 
 static void unowned_assign(struct balance *self, const struct kafka_assignor_topic *topic) {
     heap_fill(self, topic);
     for (uint32_t i = 0; i < topic->partition_count; i++) {
-        if (topic->owners[i] == KAFKA_NO_MEMBER) topic->owners[i] = least_loaded_take(self);
+        if (topic->owners[i] == KAFKA_NO_MEMBER) topic->owners[i] = least_loaded_assign(self);
     }
 }
 
@@ -70,9 +70,9 @@ static bool surplus_move(struct balance *self, const struct kafka_assignor_topic
     for (uint32_t i = topic->partition_count; i-- > 0;) {
         uint32_t owner = topic->owners[i], load = self->loads[owner];
         if (load <= kept || load <= self->loads[self->heap[0]] + 1) continue;
-        topic->owners[i] = least_loaded_take(self);
+        topic->owners[i] = least_loaded_assign(self);
         self->loads[owner]--;
-        heap_settle(self, self->places[owner]);
+        heap_sift(self, self->places[owner]);
         has_moved = true;
     }
     return has_moved;

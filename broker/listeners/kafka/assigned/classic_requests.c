@@ -87,7 +87,7 @@ static bool shares_protocol(const struct kafka_roster *roster,
     return false;
 }
 
-static void join_run(struct kafka_group_call *call) {
+static void join_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_join_group_request *body = call->request->body;
     const struct proto_kafka_join_group_response *response = call->request->response;
     struct rt_arena *arena = &call->request->arena;
@@ -115,12 +115,12 @@ static void join_run(struct kafka_group_call *call) {
         .session_timeout_ms = body->session_timeout_ms,
         .protocols = protocols,
         .protocol_count = body->protocols_count};
-    kafka_keeper_take_beat(call, &self->beat);
+    kafka_keeper_queue_heartbeat(call, &self->beat);
 }
 
 // SYNCGROUP AND HEARTBEAT
 
-static void sync_run(struct kafka_group_call *call) {
+static void sync_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_sync_group_request *body = call->request->body;
     struct proto_kafka_sync_group_response *response = call->request->response;
     struct kafka_roster_member *member;
@@ -146,14 +146,14 @@ static void sync_run(struct kafka_group_call *call) {
     kafka_group_call_fail(call, error);
 }
 
-static void heartbeat_run(struct kafka_group_call *call) {
+static void heartbeat_serve(struct kafka_group_call *call) {
     const struct proto_kafka_heartbeat_request *body = call->request->body;
     struct kafka_roster_member *member;
     int16_t error =
         sender_admit(call, body->member_id, body->group_instance_id, body->generation_id, &member);
     if (error) return kafka_group_call_fail(call, error);
     if (!member->rejoin_since_ns &&
-        kafka_member_has_step(roster_of(call), member, &call->request->arena))
+        kafka_member_can_reconcile(roster_of(call), member, &call->request->arena))
         member->rejoin_since_ns = member->heard_ns;
     kafka_group_call_fail(call, member->rejoin_since_ns ? PROTO_KAFKA_REBALANCE_IN_PROGRESS : 0);
 }
@@ -176,7 +176,7 @@ static int16_t removal_add(struct removals *removals, struct kafka_group_call *c
     return 0;
 }
 
-static void leave_run(struct kafka_group_call *call) {
+static void leave_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_leave_group_request *body = call->request->body;
     struct proto_kafka_leave_group_response *response = call->request->response;
     struct rt_arena *arena = &call->request->arena;
@@ -193,12 +193,12 @@ static void leave_run(struct kafka_group_call *call) {
             removal_add(&removals, call, asked->member_id, asked->group_instance_id)};
     }
     if (!removals.count) return kafka_group_call_end(call);
-    kafka_keeper_remove(call, removals.records, removals.count);
+    kafka_keeper_remove_members(call, removals.records, removals.count);
 }
 
-const struct kafka_classic_calls kafka_consumer_classic_calls = {.join = join_run,
-                                                                 .sync = sync_run,
-                                                                 .heartbeat = heartbeat_run,
-                                                                 .leave = leave_run,
+const struct kafka_classic_calls kafka_consumer_classic_calls = {.join = join_group_serve,
+                                                                 .sync = sync_group_serve,
+                                                                 .heartbeat = heartbeat_serve,
+                                                                 .leave = leave_group_serve,
                                                                  .withdraw_join =
                                                                      kafka_keeper_withdraw};

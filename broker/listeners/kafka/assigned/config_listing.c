@@ -10,8 +10,8 @@
 
 // AT THE COORDINATOR. The request's bytes are the namespace.
 
-static void question_serve(struct broker_remote_request *request) {
-    const struct coord_group_space *space = coord_machine_space(request->state, request->bytes);
+static void listing_query_serve(struct broker_remote_request *request) {
+    const struct coord_group_space *space = coord_machine_namespace(request->state, request->bytes);
     struct rt_buf names = {0};
     for (struct coord_group *group = space ? space->groups : NULL; group; group = group->hh.next) {
         const unsigned hidden = coord_group_config(group, COORD_PROBES_CONFIG).size > 0;
@@ -20,13 +20,13 @@ static void question_serve(struct broker_remote_request *request) {
             rt_buf_append(&names, RT_BYTES(&group->name, sizeof(group->name)));
     }
     const struct kafka_name_set answer = {(void *)names.data, names.size / sizeof(struct rt_bytes)};
-    kafka_question_answer(request, &kafka_name_set_table, &answer);
+    kafka_query_answer(request, &kafka_name_set_table, &answer);
     rt_buf_fini(&names);
 }
 
 void kafka_configured_groups_serve(struct kafka_server *server) {
     const struct broker_remote_handler handler = {
-        .name = HANDLER, .machines = kafka_group_machines(server), .run = question_serve};
+        .name = HANDLER, .machines = kafka_group_machines(server), .run = listing_query_serve};
     broker_remote_handler_add(server->service, &handler);
 }
 
@@ -50,22 +50,23 @@ static void search_end(struct search *self, int16_t error) {
     rt_buf_fini(&names);
 }
 
-static void next_key_place(struct search *self);
+static void next_partition_find(struct search *self);
 
 static void on_answered(struct kafka_question *question, const struct broker_refusal *refusal,
                         const void *answer) {
     struct search *self = rt_container_of(question, struct search, question);
     const struct kafka_name_set *names = answer;
     if (refusal) return search_end(self, PROTO_KAFKA_REQUEST_TIMED_OUT);
-    int16_t error = kafka_request_grow(
+    int16_t error = kafka_request_grow_memory(
         self->request, kafka_request_estimate(self->request, names->items_count, 0));
     rt_buf_append(&self->names, RT_BYTES(names->items, names->items_count * sizeof(*names->items)));
     if (error || ++self->asked_count == self->count) return search_end(self, error);
-    next_key_place(self);
+    next_partition_find(self);
 }
 
-static void on_placed(struct broker_machine_call *placing, const struct broker_refusal *refusal,
-                      const struct broker_location *owner) {
+static void on_partition_found(struct broker_machine_call *placing,
+                               const struct broker_refusal *refusal,
+                               const struct broker_location *owner) {
     struct search *self = rt_container_of(placing, struct search, placing);
     struct kafka_request *request = self->request;
     if (!self->count) {
@@ -74,7 +75,7 @@ static void on_placed(struct broker_machine_call *placing, const struct broker_r
     }
     if ((refusal && !owner) || placing->partitions != self->count)
         return search_end(self, PROTO_KAFKA_REQUEST_TIMED_OUT);
-    if (self->is_asked[placing->partition]) return next_key_place(self);
+    if (self->is_asked[placing->partition]) return next_partition_find(self);
     self->is_asked[placing->partition] = true;
     self->question =
         (struct kafka_question){.server = request->server,
@@ -85,19 +86,19 @@ static void on_placed(struct broker_machine_call *placing, const struct broker_r
                                 .arena = &request->arena,
                                 .call.retry_ms = KAFKA_QUESTION_TIMEOUT_MS,
                                 .done = on_answered};
-    kafka_question_ask(&self->question, NULL, NULL);
+    kafka_query_send(&self->question, NULL, NULL);
 }
 
-static void next_key_place(struct search *self) {
+static void next_partition_find(struct search *self) {
     self->placing = (struct broker_machine_call){
         .key = rt_bytes_of(rt_arena_print(&self->request->arena, "%u", self->keys++)),
         .place = BROKER_MACHINE_ELSEWHERE,
-        .done = on_placed};
+        .done = on_partition_found};
     broker_machine_call_start(kafka_group_machines(self->request->server), &self->placing);
 }
 
 void kafka_configured_groups_find(struct kafka_request *request, kafka_names_fn *done) {
     struct search *self = rt_arena_alloc(&request->arena, sizeof(*self));
     *self = (struct search){.request = request, .done = done};
-    next_key_place(self);
+    next_partition_find(self);
 }

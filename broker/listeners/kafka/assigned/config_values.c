@@ -41,7 +41,7 @@ static const struct row {
 
 // PARSING. Each `take` removes what it has recognized from the front of the text.
 
-static bool word_take(struct rt_bytes *text, const char *word) {
+static bool word_consume(struct rt_bytes *text, const char *word) {
     size_t size = strlen(word);
     for (size_t i = 0; i < size; i++) {
         if (i == text->size || tolower(text->data[i]) != word[i]) return false;
@@ -51,7 +51,7 @@ static bool word_take(struct rt_bytes *text, const char *word) {
 }
 
 // Returns the number of digits.
-static size_t number_take(struct rt_bytes *text, int64_t *number) {
+static size_t number_consume(struct rt_bytes *text, int64_t *number) {
     size_t size = 0;
     for (*number = 0; size < text->size && size < DIGITS_MAX && isdigit(text->data[size]); size++)
         *number = *number * 10 + (text->data[size] - '0');
@@ -59,12 +59,13 @@ static size_t number_take(struct rt_bytes *text, int64_t *number) {
     return size;
 }
 
-static bool amount_take(struct rt_bytes *text, const char *unit, int64_t unit_ms, int64_t *sum_ms) {
+static bool amount_consume(struct rt_bytes *text, const char *unit, int64_t unit_ms,
+                           int64_t *sum_ms) {
     struct rt_bytes rest = *text;
     int64_t whole, fraction = 0;
-    if (!number_take(&rest, &whole)) return false;
-    size_t digits = word_take(&rest, ".") ? number_take(&rest, &fraction) : 0;
-    if (!word_take(&rest, unit)) return false;
+    if (!number_consume(&rest, &whole)) return false;
+    size_t digits = word_consume(&rest, ".") ? number_consume(&rest, &fraction) : 0;
+    if (!word_consume(&rest, unit)) return false;
     for (fraction *= unit_ms; digits; digits--) fraction /= 10;
     *sum_ms += whole * unit_ms + fraction;
     *text = rest;
@@ -74,12 +75,12 @@ static bool amount_take(struct rt_bytes *text, const char *unit, int64_t unit_ms
 // ISO 8601 without years and months: PnDTnHnMn.nS.
 static bool duration_parse(struct rt_bytes text, int64_t *ms) {
     *ms = 0;
-    if (!word_take(&text, "by_duration:p")) return false;
-    bool has_amount = amount_take(&text, "d", DAY_MS, ms);
-    if (word_take(&text, "t")) {
-        has_amount = amount_take(&text, "h", HOUR_MS, ms);
-        has_amount |= amount_take(&text, "m", MINUTE_MS, ms);
-        has_amount |= amount_take(&text, "s", SECOND_MS, ms);
+    if (!word_consume(&text, "by_duration:p")) return false;
+    bool has_amount = amount_consume(&text, "d", DAY_MS, ms);
+    if (word_consume(&text, "t")) {
+        has_amount = amount_consume(&text, "h", HOUR_MS, ms);
+        has_amount |= amount_consume(&text, "m", MINUTE_MS, ms);
+        has_amount |= amount_consume(&text, "s", SECOND_MS, ms);
     }
     return has_amount && !text.size;
 }
@@ -88,14 +89,14 @@ rt_err kafka_group_setting_parse(enum kafka_group_setting setting, struct rt_byt
                                  int64_t *value, struct rt_why *why) {
     const struct row *row = &rows[setting];
     if (row->type == KAFKA_CONFIG_INT) {
-        if (number_take(&text, value) && !text.size && *value >= row->min && *value <= row->max)
+        if (number_consume(&text, value) && !text.size && *value >= row->min && *value <= row->max)
             return RT_OK;
         return rt_why_set(why, RT_EINVAL, "%s must be a number from %lld to %lld", row->name,
                           (long long)row->min, (long long)row->max);
     }
     for (*value = row->min; *value <= row->max; ++*value) {
         struct rt_bytes rest = text;
-        if (word_take(&rest, row->words[*value - row->min]) && !rest.size) return RT_OK;
+        if (word_consume(&rest, row->words[*value - row->min]) && !rest.size) return RT_OK;
     }
     bool is_start = setting == KAFKA_SHARE_START;
     if (is_start && duration_parse(text, value)) return RT_OK;

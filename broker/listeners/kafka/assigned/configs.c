@@ -33,9 +33,9 @@ struct storing {
 static void on_stored(struct broker_machine_write *write, const struct broker_refusal *refusal) {
     struct storing *self = rt_container_of(write, struct storing, write);
     if (refusal)
-        kafka_question_refuse(self->request, BROKER_REASON_NOT_READY, refusal->why);
+        kafka_query_refuse(self->request, BROKER_REASON_NOT_READY, refusal->why);
     else
-        kafka_question_answer(self->request, &config_answer_table, &self->answer);
+        kafka_query_answer(self->request, &config_answer_table, &self->answer);
     rt_free(self);
 }
 
@@ -67,9 +67,9 @@ static void changes_store(struct broker_remote_request *request, struct coord_gr
         records[i] = (struct broker_record){changes->pairs[i].name, changes->pairs[i].value};
         size += records[i].value.size;
     }
-    if (size && !coord_group_has_room(group, size))
-        return kafka_question_refuse(request, BROKER_REASON_NOT_ALLOWED,
-                                     "The groups of the namespace have used up their memory");
+    if (size && !coord_group_has_memory(group, size))
+        return kafka_query_refuse(request, BROKER_REASON_NOT_ALLOWED,
+                                  "The groups of the namespace have used up their memory");
     struct storing *self = RT_NEW(struct storing);
     *self = (struct storing){.write.done = on_stored, .request = request};
     self->answer.changes_share_group = group->kind && group->kind->type == KAFKA_GROUP_SHARE;
@@ -83,11 +83,10 @@ static void changes_serve(struct broker_remote_request *request, const struct co
     struct rt_why why = {"The name of the group is invalid"};
     if (group && coord_group_is_former(group)) {
         coord_group_end_former(group);
-        return kafka_question_refuse(request, BROKER_REASON_NOT_READY,
-                                     "The group is being deleted");
+        return kafka_query_refuse(request, BROKER_REASON_NOT_READY, "The group is being deleted");
     }
     if (!group || (changes->pairs_count && changes_check(group, changes, &why)))
-        return kafka_question_refuse(request, BROKER_REASON_NOT_ALLOWED, why.text);
+        return kafka_query_refuse(request, BROKER_REASON_NOT_ALLOWED, why.text);
     if (changes->pairs_count && !changes->only_validates)
         return changes_store(request, group, changes, arena);
     struct config_pair pairs[KAFKA_GROUP_SETTINGS];
@@ -95,14 +94,14 @@ static void changes_serve(struct broker_remote_request *request, const struct co
         const char *name = kafka_group_setting_name(i);
         pairs[i] = (struct config_pair){rt_bytes_of(name), coord_group_config(group, name)};
     }
-    kafka_question_answer(
+    kafka_query_answer(
         request, &config_answer_table,
         &(struct config_answer){.pairs = pairs, .pairs_count = KAFKA_GROUP_SETTINGS});
 }
 
-static void question_serve(struct broker_remote_request *request) {
+static void config_request_serve(struct broker_remote_request *request) {
     struct rt_arena arena = {0};
-    const struct config_list *changes = kafka_question_read(request, &config_list_table, &arena);
+    const struct config_list *changes = kafka_query_read(request, &config_list_table, &arena);
     if (changes) changes_serve(request, changes, &arena);
     rt_arena_fini(&arena);
 }
@@ -176,7 +175,7 @@ static rt_err changes_list(const struct kafka_config_call *call, struct config_l
     return RT_OK;
 }
 
-static void on_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_access_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     struct kafka_config_call *call = kafka_config_call_of(request);
     struct asking *self = call->state;
     if (verdicts[0] == KAFKA_DENIED)
@@ -198,24 +197,25 @@ static void on_checked(struct kafka_request *request, const enum kafka_verdict *
         .arena = &request->arena,
         .call.retry_ms = KAFKA_QUESTION_TIMEOUT_MS,
         .done = on_answered};
-    kafka_question_ask(&self->question, &config_list_table, &changes);
+    kafka_query_send(&self->question, &config_list_table, &changes);
 }
 
-static void call_start(struct kafka_config_call *call) {
+static void config_call_start(struct kafka_config_call *call) {
     if (!call->name.size || call->name.size > COORD_GROUP_NAME_MAX)
         return call->done(call, PROTO_KAFKA_INVALID_REQUEST, "The name of the group is invalid");
     struct asking *self = call->state = rt_arena_zero(&call->request->arena, 1, sizeof(*self));
     self->call = call;
     kafka_request_check_one(call->request,
                             kafka_group_access(call->request->conn, call->name, call->operation),
-                            on_checked);
+                            on_access_checked);
 }
 
 void kafka_group_configs_open(struct kafka_server *server) {
-    static const struct kafka_config_kind kind = {
-        .describe = call_start, .alter = call_start, .list = kafka_configured_groups_find};
+    static const struct kafka_config_kind kind = {.describe = config_call_start,
+                                                  .alter = config_call_start,
+                                                  .list = kafka_configured_groups_find};
     const struct broker_remote_handler handler = {
-        .name = HANDLER, .machines = kafka_group_machines(server), .run = question_serve};
+        .name = HANDLER, .machines = kafka_group_machines(server), .run = config_request_serve};
     broker_remote_handler_add(server->service, &handler);
     kafka_configured_groups_serve(server);
     kafka_group_configs_register(server, &kind);

@@ -133,7 +133,7 @@ struct convert {
 
 // Whether all topics are in the group's namespace. They must be, since no permissions are checked
 // for them.
-static bool are_local(const struct proto_kafka_topic_partitions *topics, size_t count) {
+static bool topics_are_local(const struct proto_kafka_topic_partitions *topics, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (!kafka_member_may_name(topics[i].topic)) return false;
     }
@@ -141,8 +141,8 @@ static bool are_local(const struct proto_kafka_topic_partitions *topics, size_t 
 }
 
 // Returns an item for each member, without its partitions, or NULL and the reason.
-static struct convert *converts_read(const struct kafka_classic *classic, const char **why,
-                                     struct rt_arena *arena) {
+static struct convert *classic_members_read(const struct kafka_classic *classic, const char **why,
+                                            struct rt_arena *arena) {
     struct convert *all = rt_arena_zero(arena, HASH_COUNT(classic->members), sizeof(*all));
     struct convert *next = all;
     *why = "The group's members are no consumers.";
@@ -157,10 +157,10 @@ static struct convert *converts_read(const struct kafka_classic *classic, const 
             "A classic member has a malformed subscription or assignment, more than 10000 "
             "topics, or a topic that is named with its namespace.";
         if (!next->subscription || !next->assignment ||
-            !are_local(next->subscription->owned_partitions,
-                       next->subscription->owned_partitions_count) ||
-            !are_local(next->assignment->assigned_partitions,
-                       next->assignment->assigned_partitions_count))
+            !topics_are_local(next->subscription->owned_partitions,
+                              next->subscription->owned_partitions_count) ||
+            !topics_are_local(next->assignment->assigned_partitions,
+                              next->assignment->assigned_partitions_count))
             return NULL;
         *why = "The classic members use a custom assignor.";
         if (next->assignment->user_data.size &&
@@ -183,7 +183,7 @@ const char *kafka_upgrade_list_topics(const struct kafka_classic *classic,
     struct rt_arena scratch = {0};
     struct rt_buf list = {0};
     const char *why;
-    const struct convert *all = converts_read(classic, &why, &scratch);
+    const struct convert *all = classic_members_read(classic, &why, &scratch);
     for (size_t i = 0; all && i < HASH_COUNT(classic->members); i++) {
         names_append(all[i].assignment->assigned_partitions,
                      all[i].assignment->assigned_partitions_count, &list);
@@ -214,9 +214,9 @@ static bool found_id_find(const void *source, struct rt_bytes name,
 }
 
 // Returns the assigned partitions of all members. `items` is NULL if a topic is not known.
-static struct kafka_partition_set converts_resolve(struct convert *all, size_t count,
-                                                   const struct found_topics *found,
-                                                   struct rt_arena *arena) {
+static struct kafka_partition_set assignments_resolve(struct convert *all, size_t count,
+                                                      const struct found_topics *found,
+                                                      struct rt_arena *arena) {
     size_t total = 0;
     for (struct convert *each = all; each < all + count; each++) {
         each->assigned = set_from_names(each->assignment->assigned_partitions,
@@ -239,9 +239,9 @@ static struct kafka_partition_set converts_resolve(struct convert *all, size_t c
 
 // Between the two rebalances of a cooperative assignor, a member still owns partitions that are
 // assigned to no one. They become `revoking`.
-static struct broker_record convert_record(const struct convert *convert, int32_t generation,
-                                           struct kafka_partition_set all_assigned,
-                                           struct rt_arena *arena) {
+static struct broker_record member_record_build(const struct convert *convert, int32_t generation,
+                                                struct kafka_partition_set all_assigned,
+                                                struct rt_arena *arena) {
     const struct kafka_classic_profile *profile = &convert->member->profile;
     struct kafka_member_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
     for (size_t i = 0; i < profile->protocol_count; i++)
@@ -277,14 +277,14 @@ struct broker_record *kafka_upgrade_records(const struct kafka_classic *classic,
                                             struct rt_arena *arena) {
     size_t members = HASH_COUNT(classic->members);
     const char *why;
-    struct convert *all = converts_read(classic, &why, arena);
+    struct convert *all = classic_members_read(classic, &why, arena);
     if (!all) return NULL;
     const struct kafka_partition_set assigned =
-        converts_resolve(all, members, &(struct found_topics){names, topics}, arena);
+        assignments_resolve(all, members, &(struct found_topics){names, topics}, arena);
     if (!assigned.items) return NULL;
     struct broker_record *records = rt_arena_zero(arena, members + 1, sizeof(*records));
     for (size_t i = 0; i < members; i++)
-        records[i] = convert_record(&all[i], classic->generation, assigned, arena);
+        records[i] = member_record_build(&all[i], classic->generation, assigned, arena);
     records[members] =
         kafka_roster_epoch_record((struct kafka_roster_epoch){classic->generation, 0}, arena);
     *count = members + 1;
@@ -302,7 +302,8 @@ bool kafka_downgrade_is_due(const struct kafka_roster *roster) {
     return true;
 }
 
-static bool classic_admit(struct kafka_classic *classic, const struct kafka_roster_member *member) {
+static bool classic_member_add(struct kafka_classic *classic,
+                               const struct kafka_roster_member *member) {
     const struct kafka_member_state *state = &member->state;
     struct kafka_classic_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
     if (state->protocols_count > KAFKA_CLASSIC_PROTOCOLS_MAX) return false;
@@ -328,7 +329,7 @@ static bool classic_admit(struct kafka_classic *classic, const struct kafka_rost
 bool kafka_downgrade_encode(const struct kafka_roster *roster, struct rt_buf *out) {
     struct kafka_classic classic = {.generation = roster->epoch.number};
     const struct kafka_roster_member *member = roster->members;
-    while (member && classic_admit(&classic, member)) member = member->hh.next;
+    while (member && classic_member_add(&classic, member)) member = member->hh.next;
     if (!member) {
         kafka_classic_text_set(&classic.protocol_type, RT_BYTES_LITERAL("consumer"));
         kafka_classic_text_set(&classic.protocol, kafka_classic_vote(&classic));

@@ -102,7 +102,7 @@ static void group_describe(struct kafka_group_call *call) {
     const struct kafka_roster *roster = &((struct kafka_keeper *)call->group->state)->roster;
     if (roster->unknown_topics && !roster->digest)
         return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    int16_t error = kafka_request_grow(call->request, kafka_roster_memory(roster));
+    int16_t error = kafka_request_grow_memory(call->request, kafka_roster_memory(roster));
     if (error) return kafka_group_call_fail(call, error);
     struct proto_kafka_consumer_group_describe_response_group *out = &self->groups[call->index];
     const char *assignor = roster->uses_range ? KAFKA_ASSIGNOR_RANGE : KAFKA_ASSIGNOR_UNIFORM;

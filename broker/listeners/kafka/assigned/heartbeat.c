@@ -57,7 +57,7 @@ static bool needs_upgrade(const struct heartbeat *self, const struct coord_group
            group->kind->summarize(group).has_members;
 }
 
-static void call_run(struct kafka_group_call *call) {
+static void heartbeat_submit(struct kafka_group_call *call) {
     struct heartbeat *self = call->request->state;
     struct coord_group *group = call->group;
     int16_t error = 0;
@@ -69,30 +69,32 @@ static void call_run(struct kafka_group_call *call) {
     if (error == PROTO_KAFKA_GROUP_ID_NOT_FOUND)
         self->message = "The group has another type. No group changes to or from a share group.";
     if (error) return kafka_group_call_fail(call, error);
-    kafka_keeper_take_beat(call, &self->call);
+    kafka_keeper_queue_heartbeat(call, &self->call);
 }
 
-static void call_fail(struct kafka_request *request, size_t index, int16_t error) {
+static void group_call_fail(struct kafka_request *request, size_t index, int16_t error) {
     (void)index;  // there is one group
     ((struct heartbeat *)request->state)->error = error;
 }
 
 static void pattern_match(struct kafka_request *request, struct rt_bytes pattern);
-static void call_start(struct kafka_request *request);
+static void group_call_start(struct kafka_request *request);
 
-static void call_finish(struct kafka_request *request) {
+static void on_group_call_done(struct kafka_request *request) {
     struct heartbeat *self = request->state;
     if (self->upgrade.refusal) self->message = self->upgrade.refusal;
     if (!self->error && self->upgrade.needs_lookup)
-        return kafka_upgrade_look_up(&self->upgrade, request, call_start);
+        return kafka_upgrade_look_up_topics(&self->upgrade, request, group_call_start);
     if (self->error || !self->call.due_pattern.size || self->call.has_tried_pattern)
         return heartbeat_answer(request);
     pattern_match(request, self->call.due_pattern);
 }
 
-static void call_start(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .operation = BROKER_OP_READ, .run = call_run, .fail = call_fail, .finish = call_finish};
+static void group_call_start(struct kafka_request *request) {
+    static const struct kafka_group_api api = {.operation = BROKER_OP_READ,
+                                               .run = heartbeat_submit,
+                                               .fail = group_call_fail,
+                                               .finish = on_group_call_done};
     kafka_group_request_run(request, &((struct heartbeat *)request->state)->group, 1, &api);
 }
 
@@ -102,11 +104,12 @@ static void call_start(struct kafka_request *request) {
 // before; a joining one has to retry.
 static void pattern_give_up(struct kafka_request *request) {
     const struct heartbeat *self = request->state;
-    if (self->call.beat.epoch != KAFKA_EPOCH_JOINS) return call_start(request);
+    if (self->call.beat.epoch != KAFKA_EPOCH_JOINS) return group_call_start(request);
     heartbeat_refuse(request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS, NULL);
 }
 
-static void on_matched_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_matched_topics_checked(struct kafka_request *request,
+                                      const enum kafka_verdict *verdicts) {
     struct heartbeat *self = request->state;
     struct kafka_name_set all = self->match.names, permitted = {.items = all.items};
     for (size_t i = 0; i < all.items_count; i++) {
@@ -117,14 +120,14 @@ static void on_matched_checked(struct kafka_request *request, const enum kafka_v
         return heartbeat_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
                                 "The pattern matches more than 10000 topics.");
     self->call.beat.matched = permitted;
-    call_start(request);
+    group_call_start(request);
 }
 
 static void on_matched(struct kafka_request *request) {
     struct heartbeat *self = request->state;
     if (!self->match.names.items) return pattern_give_up(request);
     kafka_group_topics_check(request, self->group, self->match.names, KAFKA_TOPICS_FILTERED,
-                             on_matched_checked);
+                             on_matched_topics_checked);
 }
 
 static void match_start(struct kafka_request *request) {
@@ -144,21 +147,22 @@ static void pattern_match(struct kafka_request *request, struct rt_bytes pattern
 
 // PERMISSIONS
 
-static void on_named_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_named_topics_checked(struct kafka_request *request,
+                                    const enum kafka_verdict *verdicts) {
     const struct kafka_beat *beat = &((struct heartbeat *)request->state)->call.beat;
     int16_t error = kafka_group_topics_error(verdicts, beat->named.items_count);
     if (error) return heartbeat_refuse(request, error, NULL);
     if (beat->pattern.size) return pattern_match(request, beat->pattern);
-    call_start(request);
+    group_call_start(request);
 }
 
 static void on_group_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     const struct heartbeat *self = request->state;
     if (verdicts[0] == KAFKA_DENIED)
         return heartbeat_refuse(request, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED, NULL);
-    if (self->call.beat.epoch < KAFKA_EPOCH_JOINS) return call_start(request);
+    if (self->call.beat.epoch < KAFKA_EPOCH_JOINS) return group_call_start(request);
     kafka_group_topics_check(request, self->group, self->call.beat.named, KAFKA_TOPICS_DESCRIBED,
-                             on_named_checked);
+                             on_named_topics_checked);
 }
 
 // THE REQUEST

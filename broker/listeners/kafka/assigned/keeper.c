@@ -85,8 +85,8 @@ static void withheld_topics_release(struct kafka_keeper *self) {
 
 // HEARTBEATS
 
-static void beat_answer(struct kafka_keeper *self, struct kafka_beat_call *beat,
-                        const struct kafka_roster_member *member) {
+static void heartbeat_answer(struct kafka_keeper *self, struct kafka_beat_call *beat,
+                             const struct kafka_roster_member *member) {
     beat->epoch = member->state.epoch;
     beat->interval_ms = (int32_t)interval_ms(self);
     if (!member->is_settled && beat->interval_ms > UNSETTLED_INTERVAL_MS)
@@ -99,7 +99,7 @@ static void beat_answer(struct kafka_keeper *self, struct kafka_beat_call *beat,
 }
 
 // Ends a heartbeat whose records have been applied.
-static void beat_conclude(struct kafka_keeper *self, struct kafka_beat_call *beat) {
+static void heartbeat_conclude(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
     if (member) member->heard_ns = now_ns(self);
     if (beat->beat.epoch < KAFKA_EPOCH_JOINS) {
@@ -111,7 +111,7 @@ static void beat_conclude(struct kafka_keeper *self, struct kafka_beat_call *bea
         member->matched_ns = now_ns(self);
         new_topics_withhold(self, member);
     }
-    if (!beat->awaits_plan) return beat_answer(self, beat, member);
+    if (!beat->awaits_plan) return heartbeat_answer(self, beat, member);
     if (beat->has_waited)
         return kafka_group_call_fail(beat->call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     beat->has_waited = true;
@@ -141,7 +141,7 @@ static size_t member_growth(const struct kafka_roster_member *member, const stru
     return 2 * (record_size - former_size) + new_topics * sizeof(struct kafka_roster_topic);
 }
 
-static void beat_run(struct kafka_keeper *self, struct kafka_beat_call *beat) {
+static void heartbeat_process(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     struct kafka_group_call *call = beat->call;
     struct rt_arena *arena = &call->request->arena;
     struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
@@ -159,10 +159,10 @@ static void beat_run(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     }
     beat->awaits_plan = outcome.awaits_plan;
     beat->tells_assignment = outcome.tells_assignment;
-    if (!outcome.record_count) return beat_conclude(self, beat);
+    if (!outcome.record_count) return heartbeat_conclude(self, beat);
     size_t growth = member_growth(member, &beat->beat, outcome.records[0].value.size);
     bool may_be_refused = outcome.awaits_plan || beat->beat.protocol_count;
-    if (may_be_refused && growth && !coord_group_has_room(self->group, growth))
+    if (may_be_refused && growth && !coord_group_has_memory(self->group, growth))
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_MAX_SIZE_REACHED);
     rt_err err = records_append(self, outcome.records, outcome.record_count);
     if (err) return kafka_group_call_fail(call, kafka_append_error(err));
@@ -244,12 +244,12 @@ static void topics_look_up_if_due(struct kafka_keeper *self) {
 
 // No plan is made while a topic is unknown: it would take that topic's partitions from their
 // members.
-static bool wants_plan(const struct kafka_keeper *self) {
+static bool needs_assignment(const struct kafka_keeper *self) {
     return self->roster.needs_plan && !self->roster.unknown_topics;
 }
 
-static void plan_renew(struct kafka_keeper *self) {
-    uint64_t pause_ns = kafka_plan_make(&self->roster) * (uint64_t)PLAN_INTERVAL_NS_PER_ITEM;
+static void assignment_recompute(struct kafka_keeper *self) {
+    uint64_t pause_ns = kafka_plan_build(&self->roster) * (uint64_t)PLAN_INTERVAL_NS_PER_ITEM;
     if (pause_ns > PLAN_INTERVAL_MAX_MS * RT_NS_PER_MS)
         pause_ns = PLAN_INTERVAL_MAX_MS * RT_NS_PER_MS;
     struct rt_arena arena = {0};
@@ -303,15 +303,15 @@ static void downgrade_if_due(struct kafka_keeper *self) {
 
 // ADVANCING. One append is under way at a time, so each decision sees all earlier ones.
 
-static void upkeep_run(struct kafka_keeper *self) {
+static void due_upkeep_perform(struct kafka_keeper *self) {
     if (now_ns(self) >= self->review_due_ns) {
         if (self->withheld_ns) withheld_topics_release(self);
         late_members_remove(self);
     }
     topics_look_up_if_due(self);
-    if (!self->is_writing && wants_plan(self) && now_ns(self) >= self->plan_due_ns)
-        plan_renew(self);
-    bool is_plan_next = wants_plan(self) && self->plan_due_ns < self->review_due_ns;
+    if (!self->is_writing && needs_assignment(self) && now_ns(self) >= self->plan_due_ns)
+        assignment_recompute(self);
+    bool is_plan_next = needs_assignment(self) && self->plan_due_ns < self->review_due_ns;
     rt_timer_at(&self->timer, is_plan_next ? self->plan_due_ns : self->review_due_ns);
 }
 
@@ -320,13 +320,13 @@ static void keeper_advance(struct kafka_keeper *self) {
     while (!self->is_writing) {
         downgrade_if_due(self);
         if (self->is_converting) return;
-        if (roster->members) upkeep_run(self);
+        if (roster->members) due_upkeep_perform(self);
         bool is_stuck = roster->unknown_topics && self->has_lookup_failed;
         if (!roster->members || !roster->needs_plan || is_stuck)
             rt_list_splice(&self->beats, &self->beats_for_plan);
         if (self->is_writing || rt_list_is_empty(&self->beats)) return;
-        beat_run(self,
-                 rt_container_of(rt_list_pop_front(&self->beats), struct kafka_beat_call, link));
+        heartbeat_process(
+            self, rt_container_of(rt_list_pop_front(&self->beats), struct kafka_beat_call, link));
     }
 }
 
@@ -342,7 +342,7 @@ static void on_written(struct broker_machine_write *write, const struct broker_r
         if (beat) kafka_group_call_fail(beat->call, kafka_coordinator_error(refusal, NULL));
         return rt_timer_after(&self->timer, REVIEW_MS * RT_NS_PER_MS);
     }
-    if (beat) beat_conclude(self, beat);
+    if (beat) heartbeat_conclude(self, beat);
     keeper_advance(self);
 }
 
@@ -350,7 +350,7 @@ static void on_timer(struct rt_timer *timer) {
     keeper_advance(rt_container_of(timer, struct kafka_keeper, timer));
 }
 
-void kafka_keeper_take_beat(struct kafka_group_call *call, struct kafka_beat_call *beat) {
+void kafka_keeper_queue_heartbeat(struct kafka_group_call *call, struct kafka_beat_call *beat) {
     struct kafka_keeper *self = call->group->state;
     if (self->change) return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     beat->call = call;
@@ -371,8 +371,8 @@ void kafka_keeper_withdraw(struct kafka_group_call *call) {
     beats_withdraw(&self->beats_for_plan, call);
 }
 
-void kafka_keeper_remove(struct kafka_group_call *call, const struct broker_record *records,
-                         size_t count) {
+void kafka_keeper_remove_members(struct kafka_group_call *call, const struct broker_record *records,
+                                 size_t count) {
     struct kafka_keeper *self = call->group->state;
     rt_err err = records_append(self, records, count);
     if (err) return kafka_group_call_fail(call, kafka_append_error(err));

@@ -46,11 +46,11 @@ struct kafka_keeper {
 };
 
 // Handles a heartbeat, and ends `call` now or later. The group's state is a struct kafka_keeper.
-void kafka_keeper_take_beat(struct kafka_group_call *call, struct kafka_beat_call *beat);
+void kafka_keeper_queue_heartbeat(struct kafka_group_call *call, struct kafka_beat_call *beat);
 void kafka_keeper_withdraw(struct kafka_group_call *call);  // forgets the call's heartbeat
 // Stores records that remove members, then ends the call. Only within the call's `run`.
-void kafka_keeper_remove(struct kafka_group_call *call, const struct broker_record *records,
-                         size_t count);
+void kafka_keeper_remove_members(struct kafka_group_call *call, const struct broker_record *records,
+                                 size_t count);
 
 // For struct coord_group_kind.
 struct kafka_keeper *kafka_keeper_new(struct coord_group *group, bool is_shared);

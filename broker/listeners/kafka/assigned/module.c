@@ -63,8 +63,8 @@ static void group_list_assigned(const struct coord_group *group, coord_assigned_
 }
 
 // `member` is NULL if the member has left.
-static void member_show(struct kafka_shown_key key, const struct kafka_roster_member *member,
-                        struct kafka_offsets_log *log) {
+static void member_log_write(struct kafka_shown_key key, const struct kafka_roster_member *member,
+                             struct kafka_offsets_log *log) {
     struct rt_arena arena = {0};
     struct kafka_shown_member shown;
     struct kafka_shown_assignment assignment;
@@ -95,13 +95,14 @@ static void member_show(struct kafka_shown_key key, const struct kafka_roster_me
     rt_arena_fini(&arena);
 }
 
-static void group_show(const struct coord_group *group, struct rt_bytes key, bool exists,
-                       struct kafka_offsets_log *log) {
+static void group_log_write(const struct coord_group *group, struct rt_bytes key, bool exists,
+                            struct kafka_offsets_log *log) {
     const struct kafka_shown_key shown_key = {KAFKA_SHOWN_CONSUMER_GROUP, group->name,
                                               .name = rt_bytes_skip(key, 1)};
     const struct kafka_roster *roster = exists ? roster_of(group) : NULL;
     if (key.size && key.data[0] == KAFKA_ROSTER_KEY_MEMBER)
-        member_show(shown_key, roster ? kafka_roster_member(roster, shown_key.name) : NULL, log);
+        member_log_write(shown_key, roster ? kafka_roster_member(roster, shown_key.name) : NULL,
+                         log);
     if (key.size && key.data[0] == KAFKA_ROSTER_KEY_EPOCH)
         kafka_offsets_log_put(log, shown_key,
                               roster ? &(struct kafka_shown_consumer_group){roster->epoch.number}
@@ -109,7 +110,7 @@ static void group_show(const struct coord_group *group, struct rt_bytes key, boo
 }
 
 static const struct kafka_kind_calls calls = {.check_member = member_check,
-                                              .show = group_show,
+                                              .show = group_log_write,
                                               .classic_calls = &kafka_consumer_classic_calls};
 
 static const struct coord_group_kind kind = {.type = KAFKA_GROUP_CONSUMER,

@@ -30,7 +30,7 @@ struct planning {
 };
 
 // Prefers the instance id, since a static member that returns has a new member id.
-static struct rt_bytes lasting_name(const struct kafka_roster_member *member) {
+static struct rt_bytes stable_id_of(const struct kafka_roster_member *member) {
     return member->has_instance ? member->state.instance_id : member->id;
 }
 
@@ -38,7 +38,7 @@ static int member_compare(const void *a, const void *b) {
     const struct kafka_roster_member *left = ((const struct planned_member *)a)->member,
                                      *right = ((const struct planned_member *)b)->member;
     if (left->has_instance != right->has_instance) return left->has_instance ? -1 : 1;
-    return rt_bytes_compare(lasting_name(left), lasting_name(right));
+    return rt_bytes_compare(stable_id_of(left), stable_id_of(right));
 }
 
 static int id_compare(const void *a, const void *b) {
@@ -87,7 +87,7 @@ static void topics_list(struct planning *self) {
 }
 
 // Enters the member as a subscriber, and as the owner of the partitions that it may keep.
-static void member_enter(struct planning *self, uint32_t number) {
+static void member_register(struct planning *self, uint32_t number) {
     const struct kafka_roster_member *member = self->members[number].member;
     for (size_t i = 0; i < member->topic_count; i++) {
         if (!is_planned(member->topics[i])) continue;
@@ -156,7 +156,7 @@ static uint64_t digest_add(uint64_t digest, struct rt_bytes bytes, uint64_t numb
 }
 
 static uint64_t digest_add_member(uint64_t digest, const struct kafka_roster_member *member) {
-    digest = digest_add(digest, lasting_name(member), member->target.items_count);
+    digest = digest_add(digest, stable_id_of(member), member->target.items_count);
     for (size_t i = 0; i < member->target.items_count; i++) {
         const struct kafka_partition_id *id = &member->target.items[i];
         digest = digest_add(digest, RT_BYTES(&id->topic, sizeof(id->topic)), (uint32_t)id->index);
@@ -164,12 +164,12 @@ static uint64_t digest_add_member(uint64_t digest, const struct kafka_roster_mem
     return digest;
 }
 
-size_t kafka_plan_make(struct kafka_roster *roster) {
+size_t kafka_plan_build(struct kafka_roster *roster) {
     assert(!roster->unknown_topics);
     struct planning self = {.roster = roster};
     members_list(&self);
     topics_list(&self);
-    for (uint32_t i = 0; i < self.member_count; i++) member_enter(&self, i);
+    for (uint32_t i = 0; i < self.member_count; i++) member_register(&self, i);
     if (is_uniform(roster)) kafka_assign_uniform(self.shares, self.topic_count, self.member_count);
     targets_build(&self);
     uint64_t digest = FNV_BASIS;

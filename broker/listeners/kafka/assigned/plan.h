@@ -11,7 +11,7 @@
 
 // All topics of the members must be known. Returns the number of members, subscriptions and
 // partitions, as a measure of the work.
-size_t kafka_plan_make(struct kafka_roster *roster);
+size_t kafka_plan_build(struct kafka_roster *roster);
 // Whether members may follow the plan. If not, the records below have to be applied first.
 bool kafka_plan_is_stored(const struct kafka_roster *roster);
 // Returns the records that the plan needs; there may be none.

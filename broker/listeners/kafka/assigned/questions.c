@@ -3,8 +3,8 @@
 static const struct broker_refusal malformed = {BROKER_REASON_OTHER,
                                                 "A call between brokers is malformed"};
 
-struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, const void *value,
-                                      struct rt_arena *arena) {
+struct rt_bytes kafka_query_encode(const struct proto_kafka_table *table, const void *value,
+                                   struct rt_arena *arena) {
     struct rt_buf out = {0};
     proto_kafka_struct_encode(table, 0, true, value, &out);
     struct rt_bytes bytes = rt_arena_copy(arena, rt_buf_bytes(&out));
@@ -12,8 +12,8 @@ struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, con
     return bytes;
 }
 
-const void *kafka_question_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
-                                  struct rt_arena *arena, const struct broker_refusal **refusal) {
+const void *kafka_query_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
+                               struct rt_arena *arena, const struct broker_refusal **refusal) {
     struct rt_reader reader = rt_reader_over(rt_arena_copy(arena, bytes));
     void *value = NULL;
     if (!proto_kafka_struct_decode(table, 0, true, &reader, arena, &value)) return value;
@@ -25,34 +25,34 @@ static void on_answered(struct broker_retried_call *call, const struct broker_re
                         struct rt_bytes bytes) {
     struct kafka_question *self = rt_container_of(call, struct kafka_question, call);
     const void *answer =
-        refusal ? NULL : kafka_question_decode(self->answer_table, bytes, self->arena, &refusal);
+        refusal ? NULL : kafka_query_decode(self->answer_table, bytes, self->arena, &refusal);
     self->done(self, refusal, answer);
 }
 
-void kafka_question_ask(struct kafka_question *question, const struct proto_kafka_table *table,
-                        const void *value) {
-    if (table) question->call.remote.bytes = kafka_question_encode(table, value, question->arena);
+void kafka_query_send(struct kafka_question *question, const struct proto_kafka_table *table,
+                      const void *value) {
+    if (table) question->call.remote.bytes = kafka_query_encode(table, value, question->arena);
     question->call.done = on_answered;
     broker_retried_call_start(question->server->service, &question->call);
 }
 
-const void *kafka_question_read(struct broker_remote_request *request,
-                                const struct proto_kafka_table *table, struct rt_arena *arena) {
+const void *kafka_query_read(struct broker_remote_request *request,
+                             const struct proto_kafka_table *table, struct rt_arena *arena) {
     const struct broker_refusal *refusal = NULL;
-    const void *value = kafka_question_decode(table, request->bytes, arena, &refusal);
+    const void *value = kafka_query_decode(table, request->bytes, arena, &refusal);
     if (!value) broker_remote_answer(request, refusal, RT_BYTES(NULL, 0));
     return value;
 }
 
-void kafka_question_answer(struct broker_remote_request *request,
-                           const struct proto_kafka_table *table, const void *answer) {
+void kafka_query_answer(struct broker_remote_request *request,
+                        const struct proto_kafka_table *table, const void *answer) {
     struct rt_buf out = {0};
     proto_kafka_struct_encode(table, 0, true, answer, &out);
     broker_remote_answer(request, NULL, rt_buf_bytes(&out));
     rt_buf_fini(&out);
 }
 
-void kafka_question_refuse(struct broker_remote_request *request, enum broker_reason reason,
-                           const char *why) {
+void kafka_query_refuse(struct broker_remote_request *request, enum broker_reason reason,
+                        const char *why) {
     broker_remote_answer(request, &(struct broker_refusal){reason, why}, RT_BYTES(NULL, 0));
 }

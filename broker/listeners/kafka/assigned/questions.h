@@ -22,21 +22,21 @@ struct kafka_question {
                  const void *answer);
 };
 // If `table` is NULL, the call has no payload.
-void kafka_question_ask(struct kafka_question *question, const struct proto_kafka_table *table,
-                        const void *value);
+void kafka_query_send(struct kafka_question *question, const struct proto_kafka_table *table,
+                      const void *value);
 
-struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, const void *value,
-                                      struct rt_arena *arena);
+struct rt_bytes kafka_query_encode(const struct proto_kafka_table *table, const void *value,
+                                   struct rt_arena *arena);
 // Returns NULL if the bytes are malformed, and then sets `refusal`.
-const void *kafka_question_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
-                                  struct rt_arena *arena, const struct broker_refusal **refusal);
+const void *kafka_query_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
+                               struct rt_arena *arena, const struct broker_refusal **refusal);
 
-// For handlers. kafka_question_read returns NULL after refusing a malformed request.
-const void *kafka_question_read(struct broker_remote_request *request,
-                                const struct proto_kafka_table *table, struct rt_arena *arena);
-void kafka_question_answer(struct broker_remote_request *request,
-                           const struct proto_kafka_table *table, const void *answer);
-void kafka_question_refuse(struct broker_remote_request *request, enum broker_reason reason,
-                           const char *why);
+// For handlers. kafka_query_read returns NULL after refusing a malformed request.
+const void *kafka_query_read(struct broker_remote_request *request,
+                             const struct proto_kafka_table *table, struct rt_arena *arena);
+void kafka_query_answer(struct broker_remote_request *request,
+                        const struct proto_kafka_table *table, const void *answer);
+void kafka_query_refuse(struct broker_remote_request *request, enum broker_reason reason,
+                        const char *why);
 
 #endif

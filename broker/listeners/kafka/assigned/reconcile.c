@@ -59,9 +59,9 @@ static bool may_own_any(const struct kafka_beat *beat, struct kafka_partition_se
 }
 
 // Returns the member's target without the partitions that other members still own.
-static struct kafka_partition_set target_available(const struct kafka_roster *roster,
-                                                   const struct kafka_roster_member *member,
-                                                   struct rt_arena *arena) {
+static struct kafka_partition_set available_target_build(const struct kafka_roster *roster,
+                                                         const struct kafka_roster_member *member,
+                                                         struct rt_arena *arena) {
     struct kafka_partition_set set = kafka_partition_set_new(member->target.items_count, arena);
     for (size_t i = 0; i < member->target.items_count; i++) {
         const struct kafka_partition_id *id = &member->target.items[i];
@@ -90,16 +90,16 @@ static void state_reconcile(const struct kafka_roster *roster,
     if (state->epoch != roster->epoch.number) state->previous_epoch = beat->epoch;
     state->epoch = roster->epoch.number;
     state->revoking = (struct kafka_partition_set){0};
-    state->assigned = target_available(roster, member, arena);
+    state->assigned = available_target_build(roster, member, arena);
 }
 
 // DECISIONS
 
-bool kafka_member_has_step(const struct kafka_roster *roster,
-                           const struct kafka_roster_member *member, struct rt_arena *arena) {
+bool kafka_member_can_reconcile(const struct kafka_roster *roster,
+                                const struct kafka_roster_member *member, struct rt_arena *arena) {
     if (member->is_settled || !member->target.items || !kafka_plan_is_stored(roster)) return false;
     return member->state.epoch != roster->epoch.number || member->state.revoking.items_count ||
-           target_available(roster, member, arena).items_count == member->target.items_count;
+           available_target_build(roster, member, arena).items_count == member->target.items_count;
 }
 
 static struct kafka_beat_outcome leave_decide(const struct kafka_roster_member *member,
@@ -132,7 +132,7 @@ struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
     const struct kafka_roster_member *former = member ? member : instance;
     struct kafka_member_state state = former ? former->state : (struct kafka_member_state){0};
     state_update(&state, beat);
-    bool is_alike = member && kafka_member_subscribes_alike(&state, &member->state);
+    bool is_alike = member && kafka_member_has_same_subscription(&state, &member->state);
     bool has_plan = is_alike && member->target.items && kafka_plan_is_stored(roster);
     if (has_plan) state_reconcile(roster, member, beat, &state, arena);
     // A client reports only once that it has given partitions up, so such a heartbeat waits for the

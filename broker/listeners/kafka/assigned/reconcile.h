@@ -30,7 +30,7 @@ struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
                                             const struct kafka_beat *beat, struct rt_arena *arena);
 // Whether a classic member has to rejoin: for a new epoch, to give partitions up, or because all
 // partitions that it waits for are free.
-bool kafka_member_has_step(const struct kafka_roster *roster,
-                           const struct kafka_roster_member *member, struct rt_arena *arena);
+bool kafka_member_can_reconcile(const struct kafka_roster *roster,
+                                const struct kafka_roster_member *member, struct rt_arena *arena);
 
 #endif

@@ -73,7 +73,7 @@ struct kafka_roster_topic *kafka_roster_topic(const struct kafka_roster *roster,
     return topic;
 }
 
-static struct kafka_roster_topic *topic_open(struct kafka_roster *roster, struct rt_bytes name) {
+static struct kafka_roster_topic *topic_ensure(struct kafka_roster *roster, struct rt_bytes name) {
     struct kafka_roster_topic *topic = kafka_roster_topic(roster, name);
     if (topic) return topic;
     topic = rt_alloc_zero(1, sizeof(*topic) + name.size);
@@ -91,7 +91,7 @@ static void topic_free_if_unused(struct kafka_roster *roster, struct kafka_roste
 
 static struct kafka_roster_topic *topic_subscribe(struct kafka_roster *roster,
                                                   struct rt_bytes name) {
-    struct kafka_roster_topic *topic = topic_open(roster, name);
+    struct kafka_roster_topic *topic = topic_ensure(roster, name);
     if (!topic->subscriber_count++) roster->unknown_topics++;
     return topic;
 }
@@ -178,8 +178,8 @@ struct kafka_roster_member *kafka_roster_instance(const struct kafka_roster *ros
     return member;
 }
 
-bool kafka_member_subscribes_alike(const struct kafka_member_state *a,
-                                   const struct kafka_member_state *b) {
+bool kafka_member_has_same_subscription(const struct kafka_member_state *a,
+                                        const struct kafka_member_state *b) {
     return kafka_name_set_equals(a->named, b->named) &&
            kafka_name_set_equals(a->matched, b->matched) &&
            rt_bytes_equal(a->assignor, b->assignor);
@@ -207,7 +207,7 @@ static void instance_remove(struct kafka_roster *roster, struct kafka_roster_mem
     member->has_instance = false;
 }
 
-static void state_enter(struct kafka_roster *roster, struct kafka_roster_member *member) {
+static void member_state_index(struct kafka_roster *roster, struct kafka_roster_member *member) {
     const struct kafka_member_state *state = &member->state;
     member->topics = (struct kafka_roster_topic **)rt_arena_zero(
         &member->arena, state->named.items_count + state->matched.items_count,
@@ -231,7 +231,7 @@ static void state_enter(struct kafka_roster *roster, struct kafka_roster_member 
     member_count_settled(roster, member);
 }
 
-static void state_release(struct kafka_roster *roster, struct kafka_roster_member *member) {
+static void member_state_release(struct kafka_roster *roster, struct kafka_roster_member *member) {
     for (size_t i = 0; i < member->topic_count; i++) topic_unsubscribe(roster, member->topics[i]);
     owned_remove(roster, member->state.assigned);
     owned_remove(roster, member->state.revoking);
@@ -240,7 +240,7 @@ static void state_release(struct kafka_roster *roster, struct kafka_roster_membe
     rt_arena_fini(&member->arena);
 }
 
-static struct kafka_roster_member *member_open(struct kafka_roster *roster, struct rt_bytes id) {
+static struct kafka_roster_member *member_ensure(struct kafka_roster *roster, struct rt_bytes id) {
     struct kafka_roster_member *member = kafka_roster_member(roster, id);
     if (member) return member;
     member = rt_alloc_zero(1, sizeof(*member) + id.size);
@@ -252,7 +252,7 @@ static struct kafka_roster_member *member_open(struct kafka_roster *roster, stru
 
 static void member_remove(struct kafka_roster *roster, struct kafka_roster_member *member) {
     instance_remove(roster, member);
-    state_release(roster, member);
+    member_state_release(roster, member);
     roster->settled_members -= member->is_settled;
     roster->needs_plan = true;
     HASH_DEL(roster->members, member);
@@ -270,17 +270,17 @@ static rt_err member_apply(struct kafka_roster *roster, struct rt_bytes id, stru
         rt_arena_fini(&arena);
         return RT_ECORRUPT;
     }
-    struct kafka_roster_member *member = member_open(roster, id);
+    struct kafka_roster_member *member = member_ensure(roster, id);
     struct kafka_roster_member former = *member;
-    if (!kafka_member_subscribes_alike(state, &former.state)) roster->needs_plan = true;
+    if (!kafka_member_has_same_subscription(state, &former.state)) roster->needs_plan = true;
     if (!kafka_partition_set_equals(state->revoking, former.state.revoking))
         member->revoking_since_ns = 0;
     instance_remove(roster, member);
     member->arena = arena;
     member->value = value;
     member->state = *state;
-    state_enter(roster, member);
-    state_release(roster, &former);
+    member_state_index(roster, member);
+    member_state_release(roster, &former);
     return RT_OK;
 }
 
@@ -304,7 +304,7 @@ rt_err kafka_roster_apply(struct kafka_roster *roster, const struct broker_recor
     if (!name.size || (kind != KAFKA_ROSTER_KEY_MEMBER && kind != KAFKA_ROSTER_KEY_TOPIC))
         return RT_ECORRUPT;
     if (kind == KAFKA_ROSTER_KEY_TOPIC) {
-        struct kafka_roster_topic *topic = topic_open(roster, name);
+        struct kafka_roster_topic *topic = topic_ensure(roster, name);
         topic->is_used = value.size > 0;
         topic_free_if_unused(roster, topic);
         return RT_OK;

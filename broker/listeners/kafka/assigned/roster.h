@@ -119,8 +119,8 @@ bool kafka_roster_is_owned(const struct kafka_roster *roster, const struct kafka
 struct kafka_name_set kafka_roster_used_topics(const struct kafka_roster *roster,
                                                struct rt_arena *arena);
 size_t kafka_roster_memory(const struct kafka_roster *roster);
-bool kafka_member_subscribes_alike(const struct kafka_member_state *a,
-                                   const struct kafka_member_state *b);
+bool kafka_member_has_same_subscription(const struct kafka_member_state *a,
+                                        const struct kafka_member_state *b);
 
 // RECORDS
 

@@ -11,8 +11,8 @@ static void on_topics(struct kafka_lookup *lookup) {
     self->next(self->request);
 }
 
-void kafka_upgrade_look_up(struct kafka_upgrade *upgrade, struct kafka_request *request,
-                           kafka_step_fn *next) {
+void kafka_upgrade_look_up_topics(struct kafka_upgrade *upgrade, struct kafka_request *request,
+                                  kafka_step_fn *next) {
     size_t count = upgrade->names.items_count;
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
     for (size_t i = 0; i < count; i++) keys[i].name = upgrade->names.items[i];
@@ -33,7 +33,7 @@ void kafka_upgrade_look_up(struct kafka_upgrade *upgrade, struct kafka_request *
 
 static void on_converted(struct broker_machine_write *write, const struct broker_refusal *refusal) {
     struct kafka_upgrade *self = rt_container_of(write, struct kafka_upgrade, write);
-    if (!refusal) return kafka_keeper_take_beat(self->call, self->beat);
+    if (!refusal) return kafka_keeper_queue_heartbeat(self->call, self->beat);
     if (kafka_classic_of(self->call->group)) kafka_classic_pause(self->call->group, false);
     kafka_group_call_fail(self->call, kafka_coordinator_error(refusal, NULL));
 }
@@ -46,7 +46,7 @@ static int16_t conversion_store(struct kafka_upgrade *self, struct rt_arena *are
         kafka_classic_of(group), self->names, self->lookup.topics, &count, arena);
     if (!records) return PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     for (size_t i = 0; i < count; i++) bytes += records[i].value.size;
-    if (!coord_group_has_room(group, 2 * bytes)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
+    if (!coord_group_has_memory(group, 2 * bytes)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
     self->write.done = on_converted;
     rt_err err = coord_group_convert(group, self->kind->type, records, count, &self->write);
     if (!err) kafka_classic_pause(group, true);
@@ -58,7 +58,7 @@ static int16_t topics_list(struct kafka_upgrade *self, const struct kafka_classi
     self->refusal = kafka_upgrade_list_topics(classic, &self->names, &request->arena);
     if (self->refusal) return PROTO_KAFKA_GROUP_ID_NOT_FOUND;
     self->needs_lookup = true;
-    return kafka_request_grow(request, self->names.items_count * sizeof(struct kafka_topic));
+    return kafka_request_grow_memory(request, self->names.items_count * sizeof(struct kafka_topic));
 }
 
 // During a rebalance the owners of partitions are unknown, so the member has to retry afterwards.

@@ -26,7 +26,7 @@ struct kafka_upgrade {
 // On the coordinator's loop. Ends the call, or gives the heartbeat to the converted group.
 void kafka_upgrade_run(struct kafka_upgrade *upgrade, struct kafka_group_call *call);
 // On the connection's loop, after a call that has set `needs_lookup`. `next` repeats the call.
-void kafka_upgrade_look_up(struct kafka_upgrade *upgrade, struct kafka_request *request,
-                           kafka_step_fn *next);
+void kafka_upgrade_look_up_topics(struct kafka_upgrade *upgrade, struct kafka_request *request,
+                                  kafka_step_fn *next);
 
 #endif

@@ -21,18 +21,18 @@ enum { CHECK_MAX_MS = 20000 };  // accesses that are not reached by then stay un
 
 struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt_bytes group,
                                         enum broker_operation operation) {
-    return broker_space_access(conn->space, BROKER_ON_GROUP, group, operation);
+    return broker_namespace_access(conn->space, BROKER_ON_GROUP, group, operation);
 }
 
 struct broker_access kafka_txn_access(const struct kafka_conn *conn, struct rt_bytes id,
                                       enum broker_operation operation) {
-    return broker_space_access(conn->space, BROKER_ON_TRANSACTIONAL_ID, id, operation);
+    return broker_namespace_access(conn->space, BROKER_ON_TRANSACTIONAL_ID, id, operation);
 }
 
 struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
                                           enum broker_operation operation) {
-    return broker_space_access(conn->space, BROKER_ON_CLUSTER,
-                               RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME), operation);
+    return broker_namespace_access(conn->space, BROKER_ON_CLUSTER,
+                                   RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME), operation);
 }
 
 // Kafka's operations for each resource. Short rows are padded with Describe.
@@ -134,7 +134,7 @@ static void check_end(struct kafka_request *request) {
     request->check->done(request, request->check->verdicts);
 }
 
-static bool next_lacks_owner(const struct access_check *check) {
+static bool next_access_lacks_owner(const struct access_check *check) {
     return !check->lists_operations &&
            check->accesses[check->at].question.resource > BROKER_ON_TOPIC &&
            broker_access_lacks_owner(&check->request->conn->principal, &check->accesses[check->at]);
@@ -149,17 +149,17 @@ static void on_claimed(void *context, rt_err err) {
 
 // The two offset requests do not count as joining, since tools use them to set the offsets of other
 // roles' groups.
-static bool next_claim(struct access_check *check) {
+static bool next_access_claim(struct access_check *check) {
     const struct proto_kafka_api *api = check->request->handler->api;
     const bool joins =
         api != &proto_kafka_offset_commit_api && api != &proto_kafka_alter_share_group_offsets_api;
-    return next_lacks_owner(check) &&
+    return next_access_lacks_owner(check) &&
            broker_owner_claim(&check->permission, &check->request->conn->principal,
                               &check->accesses[check->at], joins, on_claimed, check);
 }
 
 // Returns false if the check waits for a claim.
-static bool neighbours_decide(struct access_check *check) {
+static bool covered_accesses_decide(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     struct broker_access access = next_access(check);
     struct rt_bytes space = broker_access_space(&access);
@@ -175,7 +175,7 @@ static bool neighbours_decide(struct access_check *check) {
             check->verdicts[check->at] = KAFKA_DENIED;
         else if (err || !tenant_admits(conn, &access))
             check->verdicts[check->at] = KAFKA_UNDECIDED;
-        else if (next_claim(check))
+        else if (next_access_claim(check))
             return false;
         else
             broker_access_remember(&known_accesses_of(conn)->permitted, &conn->principal, &access);
@@ -186,7 +186,7 @@ static bool neighbours_decide(struct access_check *check) {
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct access_check *check = rt_container_of(permission, struct access_check, permission);
     check->has_failed = err && err != RT_EACCESS && err != RT_ENOTFOUND;
-    if (check->has_failed || neighbours_decide(check)) check_continue(check);
+    if (check->has_failed || covered_accesses_decide(check)) check_continue(check);
 }
 
 static void check_continue(struct access_check *check) {
@@ -197,9 +197,9 @@ static void check_continue(struct access_check *check) {
         if (!left--) return kafka_request_yield(check->request, check_resume);
         struct broker_access access = next_access(check);
         if (broker_access_is_known(&known_accesses_of(conn)->permitted, &access) &&
-            !next_lacks_owner(check))
+            !next_access_lacks_owner(check))
             continue;
-        access.is_quiet = true;  // neighbours_decide() asks again
+        access.is_quiet = true;  // covered_accesses_decide() asks again
         if (may_read)
             return broker_permission_check(&check->permission, &conn->principal, &access,
                                            on_permission);
@@ -221,7 +221,7 @@ static void check_begin(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     if (check->count) superuser_use_tenant(conn, check->accesses);
     if (!broker_principal_is_superuser(&conn->principal) ||
-        (check->count && next_lacks_owner(check))) {
+        (check->count && next_access_lacks_owner(check))) {
         check->deadline_ns = rt_loop_now(conn->server->loop) + CHECK_MAX_MS * RT_NS_PER_MS;
         return check_continue(check);
     }
@@ -255,7 +255,7 @@ static void tables_await(struct access_check *check) {
     broker_manage_start(&check->tables, &conn->principal);
 }
 
-static void on_space(struct broker_defaults_query *query, rt_err err) {
+static void on_namespace(struct broker_defaults_query *query, rt_err err) {
     struct access_check *check = rt_container_of(query, struct access_check, space);
     struct kafka_conn *conn = check->request->conn;
     bool is_missing = err ? err == RT_ENOTFOUND : query->is_deleted;
@@ -270,7 +270,7 @@ static void on_space(struct broker_defaults_query *query, rt_err err) {
     check_end(check->request);
 }
 
-static void space_find(struct access_check *check) {
+static void namespace_find(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     struct known_accesses *all = known_accesses_of(conn);
     uint64_t generation = broker_rules_generation(conn->server->service);
@@ -289,7 +289,7 @@ static void space_find(struct access_check *check) {
         !kafka_topic_name_resolve(conn->space, RT_BYTES_LITERAL("any"), &check->request->arena,
                                   &name))
         return check_begin(check);
-    check->space.done = on_space;
+    check->space.done = on_namespace;
     broker_survey_defaults(conn->server->service, &name, &check->space);
 }
 
@@ -310,7 +310,7 @@ static void check_start(struct kafka_request *request, const struct broker_acces
         .lists_operations = lists_operations,
         .done = done};
     if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
-        return space_find(check);
+        return namespace_find(check);
     check_begin(check);
 }
 

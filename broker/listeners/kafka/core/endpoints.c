@@ -40,8 +40,8 @@ static struct rt_bytes protocol_of(struct rt_bytes name, const char *protocol_ma
     return name;
 }
 
-rt_err kafka_endpoint_secure(struct broker_endpoint *endpoint, const char *protocol_map,
-                             struct rt_why *why) {
+rt_err kafka_endpoint_set_security(struct broker_endpoint *endpoint, const char *protocol_map,
+                                   struct rt_why *why) {
     const struct rt_bytes sasl = RT_BYTES_LITERAL("SASL_");
     struct rt_bytes protocol = protocol_of(endpoint->scheme, protocol_map);
     endpoint->has_sasl = rt_bytes_starts_with(protocol, sasl);

@@ -9,7 +9,8 @@
 
 enum { KAFKA_ENDPOINTS_MAX = 8 };
 
-// The scheme of an endpoint is its name. kafka_endpoint_secure() sets `has_tls` and `has_sasl`.
+// The scheme of an endpoint is its name. kafka_endpoint_set_security() sets `has_tls` and
+// `has_sasl`.
 struct kafka_endpoints {
     struct broker_endpoint items[KAFKA_ENDPOINTS_MAX];
     size_t count;
@@ -20,7 +21,7 @@ rt_err kafka_endpoints_parse(const char *list, struct kafka_endpoints *endpoints
 // Returns false if the list is invalid or lacks the name.
 bool kafka_endpoint_find(const char *list, struct rt_bytes name, struct broker_endpoint *endpoint);
 // Takes the security protocol from kafkaProtocolMap, or else from the endpoint's name.
-rt_err kafka_endpoint_secure(struct broker_endpoint *endpoint, const char *protocol_map,
-                             struct rt_why *why);
+rt_err kafka_endpoint_set_security(struct broker_endpoint *endpoint, const char *protocol_map,
+                                   struct rt_why *why);
 
 #endif

@@ -41,7 +41,7 @@ bool kafka_conn_lacks_memory(struct kafka_conn *conn) {
 
 // Returns the memory that the request uses. A released frame counts, since its batches are still in
 // memory as entries.
-static size_t taken_bytes(const struct kafka_request *request) {
+static size_t used_bytes_of(const struct kafka_request *request) {
     return BASE_BYTES + request->arena.used_bytes + (request->frame.size ? 0 : request->frame_size);
 }
 
@@ -96,7 +96,7 @@ static uint64_t *huge_pause_of(const struct kafka_request *request) {
 
 // Returns whether the wanted memory could be reserved. Reservations leave half of the budget to
 // input and to reads.
-static bool reservation_take(struct kafka_request *request) {
+static bool reservation_try(struct kafka_request *request) {
     struct kafka_request_memory *memory = &request->memory;
     struct rt_budget *budget = budget_of(request->conn);
     bool is_small = memory->wanted <= SMALL_BYTES;
@@ -109,7 +109,7 @@ static bool reservation_take(struct kafka_request *request) {
     if (pause_ns) *pause_ns = now_ns + (memory->wanted - HUGE_BYTES) * HUGE_PAUSE_NS_PER_BYTE;
     rt_list_remove(&memory->link);
     if (memory->overdrawn) rt_list_push_back(&request->server->overdrafts, &memory->link);
-    rt_charge_set(&memory->charge, budget, taken_bytes(request) + memory->wanted);
+    rt_charge_set(&memory->charge, budget, used_bytes_of(request) + memory->wanted);
     return true;
 }
 
@@ -119,7 +119,7 @@ static void reservations_retry(struct rt_timer *timer) {
         struct kafka_request *request = request_of(node);
         if (!request->is_handled && (request->conn->is_closed || server->is_stopping))
             request->memory.wanted = 0;  // It only ends.
-        if (reservation_take(request)) kafka_request_yield(request, request->memory.next);
+        if (reservation_try(request)) kafka_request_yield(request, request->memory.next);
     }
     if (!rt_list_is_empty(&server->reservations))
         rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
@@ -132,8 +132,8 @@ bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_ste
         return false;
     }
     request->memory.wanted = more;
-    if (reservation_take(request)) return true;
-    kafka_request_settle(request);
+    if (reservation_try(request)) return true;
+    kafka_request_charge_memory(request);
     request->memory.next = granted;
     if (rt_list_is_empty(&server->reservations)) {
         rt_timer_init(&server->reservation_timer, server->loop, reservations_retry, "kafka.memory");
@@ -151,15 +151,15 @@ static void overdraft_end(struct kafka_request *request) {
     if (!rt_list_is_empty(&server->reservations)) rt_timer_after(&server->reservation_timer, 0);
 }
 
-void kafka_request_settle(struct kafka_request *request) {
+void kafka_request_charge_memory(struct kafka_request *request) {
     overdraft_end(request);
-    rt_charge_set(&request->memory.charge, budget_of(request->conn), taken_bytes(request));
+    rt_charge_set(&request->memory.charge, budget_of(request->conn), used_bytes_of(request));
 }
 
-int16_t kafka_request_grow(struct kafka_request *request, size_t more) {
+int16_t kafka_request_grow_memory(struct kafka_request *request, size_t more) {
     struct kafka_request_memory *memory = &request->memory;
     struct rt_charge *charge = &memory->charge;
-    size_t bytes = taken_bytes(request) + more;
+    size_t bytes = used_bytes_of(request) + more;
     if (memory->error || bytes <= charge->bytes) return memory->error;
     if (bytes <= SMALL_BYTES)
         rt_charge_set(charge, charge->budget, bytes);

@@ -28,11 +28,11 @@ size_t kafka_request_estimate(const struct kafka_request *request, size_t names,
 bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_step_fn *granted);
 // Gives back what was reserved and not taken, and charges what was taken beyond it. Called before
 // a long wait.
-void kafka_request_settle(struct kafka_request *request);
+void kafka_request_charge_memory(struct kafka_request *request);
 // Charges `more` bytes for a response that grows with stored state, on any loop that has the arena.
 // Returns 0, COORDINATOR_LOAD_IN_PROGRESS if memory is short now, or INVALID_REQUEST if the request
 // is too large. After an error all later calls return it too.
-int16_t kafka_request_grow(struct kafka_request *request, size_t more);
+int16_t kafka_request_grow_memory(struct kafka_request *request, size_t more);
 
 // Runs `step` in a later turn, when the account has its turn, and counts its time.
 void kafka_request_yield(struct kafka_request *request, kafka_step_fn *step);

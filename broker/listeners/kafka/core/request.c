@@ -89,7 +89,8 @@ void kafka_request_answer(struct kafka_request *request) {
         request->encoded = rt_arena_copy(&request->arena, request->encoded);
         request->gaps = rt_arena_copy(&request->arena, request->gaps);
     }
-    if (request->arena.used_bytes > request->memory.charge.bytes) kafka_request_settle(request);
+    if (request->arena.used_bytes > request->memory.charge.bytes)
+        kafka_request_charge_memory(request);
     request_end(request);
     if (server->encoded.capacity > ENCODED_KEPT_BYTES_MAX) rt_buf_fini(&server->encoded);
 }
@@ -194,12 +195,12 @@ void kafka_request_start(struct kafka_request *request) {
                    TEXT_COPIES * counts.text_bytes;
     if (kafka_request_reserve(request, bytes, on_memory_granted)) return request_handle(request);
     rt_arena_fini(&request->arena);
-    if (!request->is_ended) kafka_request_settle(request);
+    if (!request->is_ended) kafka_request_charge_memory(request);
 }
 
 void kafka_request_release_frame(struct kafka_request *request) {
     rt_slice_drop(&request->frame);
-    kafka_request_settle(request);
+    kafka_request_charge_memory(request);
 }
 
 void kafka_request_free(struct kafka_request *request) {

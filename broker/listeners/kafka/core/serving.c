@@ -50,7 +50,7 @@ static void waiting_request_start(struct kafka_conn *conn) {
     uint64_t began_ns = rt_loop_clock(loop);
     kafka_request_start(request);
     uint64_t spent_ns = rt_loop_clock(loop) - began_ns;
-    kafka_conn_throttle(conn, broker_principal_spend(&conn->principal, began_ns, spent_ns));
+    kafka_conn_throttle(conn, broker_principal_charge_time(&conn->principal, began_ns, spent_ns));
 }
 
 static void reading_update(struct kafka_conn *conn) {
@@ -60,7 +60,7 @@ static void reading_update(struct kafka_conn *conn) {
 }
 
 // Starts the waiting request outside of on_frame, as work of the connection's account.
-static void turn_take(struct rt_account_wait *turn) {
+static void on_account_turn(struct rt_account_wait *turn) {
     struct kafka_conn *conn = rt_container_of(turn, struct kafka_conn, turn);
     struct rt_loop *loop = conn->server->loop;
     if (!conn->waiting || !request_may_start(conn, conn->waiting)) return;
@@ -70,7 +70,7 @@ static void turn_take(struct rt_account_wait *turn) {
         rt_account_work_end(account, loop);
         reading_update(conn);
     } else {
-        rt_account_await_turn(account, loop, turn, turn_take);
+        rt_account_await_turn(account, loop, turn, on_account_turn);
     }
     rt_account_drop(account);
 }
@@ -164,7 +164,7 @@ static void conn_advance(struct rt_task *task) {
     conn->is_advance_queued = false;
     for (struct rt_list *node; (node = rt_list_pop_front(&conn->answered));)
         kafka_request_free(request_of(node));
-    if (conn->waiting) turn_take(&conn->turn);
+    if (conn->waiting) on_account_turn(&conn->turn);
     reading_update(conn);
     if (conn->is_closed || conn->server->is_stopping) conn_wind_down(conn);
 }

@@ -10,7 +10,7 @@ struct stand_in {
     void *context;
 };
 
-static void answer_pass(struct stand_in *self) {
+static void response_deliver(struct stand_in *self) {
     struct kafka_conn *conn = &self->conn;
     struct rt_list *node = rt_list_pop_front(&conn->answered);
     struct kafka_request *request = node ? rt_container_of(node, struct kafka_request, link) : NULL;
@@ -31,7 +31,7 @@ static void conn_advance(struct rt_task *task) {
     struct kafka_conn *conn = &self->conn;
     conn->is_advance_queued = false;
     if (!rt_list_is_empty(&conn->running)) return;
-    if (self->done) answer_pass(self);
+    if (self->done) response_deliver(self);
     if (conn->refs || conn->is_advance_queued) return;
     rt_timer_cancel(&conn->throttle);
     rt_list_remove(&conn->link);

@@ -22,8 +22,8 @@ static int shown_size(struct rt_bytes text) {
     return text.size < SOFTWARE_TEXT_MAX ? (int)text.size : SOFTWARE_TEXT_MAX;
 }
 
-static bool software_note(struct kafka_conn *conn,
-                          const struct proto_kafka_api_versions_request *body) {
+static bool client_software_record(struct kafka_conn *conn,
+                                   const struct proto_kafka_api_versions_request *body) {
     struct rt_bytes name = body->client_software_name, version = body->client_software_version;
     if (!software_text_is_valid(name) || !software_text_is_valid(version)) return false;
     if (strcmp(conn->software, KAFKA_LISTENER) == 0)
@@ -33,8 +33,8 @@ static bool software_note(struct kafka_conn *conn,
     return true;
 }
 
-static void handler_list(struct proto_kafka_api_versions_response *response,
-                         const struct kafka_handler *handler) {
+static void api_key_append(struct proto_kafka_api_versions_response *response,
+                           const struct kafka_handler *handler) {
     size_t at = response->api_keys_count++;
     response->api_keys[at].api_key = handler->api->key;
     response->api_keys[at].min_version = handler->version_min;
@@ -43,8 +43,8 @@ static void handler_list(struct proto_kafka_api_versions_response *response,
 
 // FEATURES
 
-static void feature_list(struct proto_kafka_api_versions_response *response, const char *name,
-                         int16_t level) {
+static void feature_append(struct proto_kafka_api_versions_response *response, const char *name,
+                           int16_t level) {
     size_t at = response->supported_features_count++;
     response->finalized_features_count++;
     response->supported_features[at].name = response->finalized_features[at].name =
@@ -64,9 +64,9 @@ static void features_list(struct kafka_request *request) {
     response->finalized_features =
         rt_arena_zero(&request->arena, FEATURES, sizeof(*response->finalized_features));
     response->finalized_features_epoch = 1;
-    feature_list(response, "group.version", 1);
-    feature_list(response, "share.version", 1);
-    if (request->server->transaction_machines) feature_list(response, "transaction.version", 2);
+    feature_append(response, "group.version", 1);
+    feature_append(response, "share.version", 1);
+    if (request->server->transaction_machines) feature_append(response, "transaction.version", 2);
 }
 
 // THE API
@@ -80,13 +80,14 @@ static void versions_handle(struct kafka_request *request) {
     if (!request->body) {
         request->header.api_version = 0;
         response->error_code = PROTO_KAFKA_UNSUPPORTED_VERSION;
-        handler_list(response, request->handler);
+        api_key_append(response, request->handler);
     } else if (request->header.api_version >= FIRST_WITH_SOFTWARE &&
-               !software_note(request->conn, request->body)) {
+               !client_software_record(request->conn, request->body)) {
         response->error_code = PROTO_KAFKA_INVALID_REQUEST;
     }
     for (size_t key = 0; !response->error_code && key < KAFKA_API_KEYS; key++) {
-        if (request->server->handlers[key]) handler_list(response, request->server->handlers[key]);
+        if (request->server->handlers[key])
+            api_key_append(response, request->server->handlers[key]);
     }
     if (request->header.api_version >= FIRST_WITH_SOFTWARE) features_list(request);
     kafka_request_answer(request);

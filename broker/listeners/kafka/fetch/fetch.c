@@ -17,7 +17,7 @@ static struct kafka_session_partition *unbound_of(struct rt_list *node) {
 
 // WAITING FOR RECORDS
 
-static void on_room(struct broker_copy_wait *room, bool has_room) {
+static void on_copy_memory(struct broker_copy_wait *room, bool has_room) {
     struct kafka_session *session = rt_container_of(room, struct kafka_session, room);
     struct kafka_request *request = session->request;
     has_room &= !request->conn->is_closed;
@@ -31,12 +31,12 @@ static void on_polled(struct broker_poll_round *round) {
     struct kafka_conn *conn = session->conn;
     struct broker_copy_wait *room = &session->room;
     broker_principal_release(&conn->principal, round->bytes_min);
-    if (!kafka_conn_lacks_memory(conn)) return on_room(room, true);
+    if (!kafka_conn_lacks_memory(conn)) return on_copy_memory(room, true);
     *room = (struct broker_copy_wait){.account = broker_principal_account(&conn->principal),
                                       .bytes = kafka_fetch_bytes_to_copy(session),
-                                      .done = on_room};
-    if (broker_copy_has_room(rt_flight_budget(conn->server->loop, room->account), room->bytes))
-        return on_room(room, true);
+                                      .done = on_copy_memory};
+    if (broker_copy_has_memory(rt_flight_budget(conn->server->loop, room->account), room->bytes))
+        return on_copy_memory(room, true);
     broker_copy_wait_start(room, conn->server->loop);
 }
 
@@ -57,7 +57,7 @@ static bool may_wait(const struct kafka_request *request, const struct kafka_ses
 }
 
 // The client's role is charged for the records that the round may hold while it waits for more.
-static void round_start(struct kafka_request *request) {
+static void poll_round_start(struct kafka_request *request) {
     const struct proto_kafka_fetch_request *body = request->body;
     struct kafka_session *session = session_of(request);
     struct broker_principal *principal = &request->conn->principal;
@@ -80,7 +80,7 @@ static void round_start(struct kafka_request *request) {
         round->bytes_min = 0;
     session->request = request;
     request->hurry = fetch_hurry;
-    kafka_request_settle(request);
+    kafka_request_charge_memory(request);
     broker_poll_start(session->poll, round);
     broker_principal_charge(principal, round->bytes_min);
 }
@@ -101,7 +101,7 @@ static void on_epochs(struct kafka_epoch_check *epochs) {
         if (!unbound_of(node)->error) kafka_session_bind(unbound_of(node), name);
         name++;
     }
-    kafka_internal_partitions_read(epochs->request, session_of(epochs->request), round_start);
+    kafka_internal_partitions_read(epochs->request, session_of(epochs->request), poll_round_start);
 }
 
 static void on_targets(struct kafka_targets *targets) {
@@ -159,6 +159,6 @@ void kafka_fetch_handle(struct kafka_request *request) {
             request, "a Fetch names too many partitions, or a topic whose name is too long");
     response->session_id = session->id;
     if (rt_list_is_empty(&session->unbound))
-        return kafka_internal_partitions_read(request, session, round_start);
+        return kafka_internal_partitions_read(request, session, poll_round_start);
     partitions_bind(request, session);
 }

@@ -42,15 +42,15 @@ struct errands {
     int16_t not_known;  // the error while the offsets are being counted
 };
 
-static void errands_continue(struct kafka_epoch_check *epochs);
+static void lookups_continue(struct kafka_epoch_check *epochs);
 
-static void errand_end(struct errand *errand, int16_t error,
+static void lookup_end(struct errand *errand, int16_t error,
                        const struct broker_offset_answer *answer) {
     *errand->error = error;
     if (!error) *errand->offset = answer->offset;
     if (!error && errand->timestamp) *errand->timestamp = answer->timestamp;
     errand->all->under_way--;
-    errands_continue(&errand->all->epochs);
+    lookups_continue(&errand->all->epochs);
 }
 
 struct internal_errand {
@@ -59,10 +59,10 @@ struct internal_errand {
 };
 
 static void on_internal_answer(struct kafka_offsets_read *read, int16_t error) {
-    errand_end(rt_container_of(read, struct internal_errand, read)->errand, error, &read->answer);
+    lookup_end(rt_container_of(read, struct internal_errand, read)->errand, error, &read->answer);
 }
 
-static void internal_ask(struct errand *errand) {
+static void internal_topic_query(struct errand *errand) {
     const struct kafka_targets *targets = &errand->all->targets;
     const struct kafka_offsets_topic *topic = &targets->request->server->offsets_topic;
     struct internal_errand *self = rt_arena_alloc(&targets->request->arena, sizeof(*self));
@@ -80,10 +80,10 @@ static void on_answer(struct broker_offset_lookup *lookup, enum broker_offset_ou
     bool is_pending = outcome == BROKER_OFFSETS_NOT_KNOWN || outcome == BROKER_OFFSETS_UNREADABLE;
     int16_t error = kafka_offsets_error(outcome);
     if (is_pending) error = errand->all->not_known;
-    errand_end(errand, error, &lookup->answer);
+    lookup_end(errand, error, &lookup->answer);
 }
 
-static int16_t errand_begin(struct errand *errand) {
+static int16_t lookup_begin(struct errand *errand) {
     struct errands *all = errand->all;
     const struct kafka_request *request = all->targets.request;
     if (*errand->error || !errand->offset) return *errand->error;
@@ -96,7 +96,7 @@ static int16_t errand_begin(struct errand *errand) {
     errand->lookup.done = on_answer;
     errand->lookup.only_looks = !request->conn->endpoint;  // for the admin API (core/stand_in.h)
     if (errand->is_internal)
-        internal_ask(errand);
+        internal_topic_query(errand);
     else
         broker_offset_lookup_start(request->server->service, &errand->name, &errand->lookup);
     return PROTO_KAFKA_NONE;
@@ -114,11 +114,11 @@ static void deletions_audit(const struct errands *all) {
     }
 }
 
-static void errands_continue(struct kafka_epoch_check *epochs) {
+static void lookups_continue(struct kafka_epoch_check *epochs) {
     struct errands *all = rt_container_of(epochs, struct errands, epochs);
     while (all->begun < all->count && all->under_way < LOOKUPS_MAX) {
         struct errand *errand = &all->items[all->begun++];
-        *errand->error = errand_begin(errand);
+        *errand->error = lookup_begin(errand);
     }
     if (all->under_way) return;
     deletions_audit(all);
@@ -138,10 +138,10 @@ static void on_targets(struct kafka_targets *targets) {
         else
             kafka_epoch_check_add(&all->epochs, &errand->name, errand->leader_epoch, errand->error);
     }
-    kafka_epoch_check_start(&all->epochs, errands_continue);
+    kafka_epoch_check_start(&all->epochs, lookups_continue);
 }
 
-static struct errands *errands_new(struct kafka_request *request, size_t topics,
+static struct errands *lookups_new(struct kafka_request *request, size_t topics,
                                    size_t partitions) {
     struct errands *all = rt_arena_zero(&request->arena, 1, sizeof(*all));
     kafka_targets_init(&all->targets, request, topics);
@@ -151,7 +151,7 @@ static struct errands *errands_new(struct kafka_request *request, size_t topics,
     return all;
 }
 
-static struct errand *errand_add(struct errands *all, size_t topic, int32_t partition) {
+static struct errand *lookup_add(struct errands *all, size_t topic, int32_t partition) {
     struct errand *errand = &all->items[all->count++];
     *errand =
         (struct errand){.all = all, .topic = topic, .partition = partition, .leader_epoch = -1};
@@ -161,7 +161,7 @@ static struct errand *errand_add(struct errands *all, size_t topic, int32_t part
 
 // LIST OFFSETS
 
-static void question_choose(struct errand *errand, int64_t timestamp, int16_t version) {
+static void offset_query_choose(struct errand *errand, int64_t timestamp, int16_t version) {
     static const int16_t since[] = {
         [-LARGEST_TIMESTAMP] = 7, [-EARLIEST_LOCAL] = 8, [-LATEST_TIERED] = 9};
     struct broker_offset_question *question = &errand->lookup.question;
@@ -196,14 +196,14 @@ static void listed_topic_add(struct errands *all, size_t index,
     out->partitions =
         PROTO_KAFKA_NEW(&request->arena, list_offsets_response_partition, topic->partitions_count);
     for (size_t i = 0; i < topic->partitions_count; i++) {
-        struct errand *errand = errand_add(all, index, topic->partitions[i].partition_index);
+        struct errand *errand = lookup_add(all, index, topic->partitions[i].partition_index);
         out->partitions[i].partition_index = errand->partition;
         errand->error = &out->partitions[i].error_code;
         errand->offset = &out->partitions[i].offset;
         errand->leader_epoch = topic->partitions[i].current_leader_epoch;
         errand->timestamp = &out->partitions[i].timestamp;
         errand->lookup.question.reads_uncommitted = !body->isolation_level;
-        question_choose(errand, topic->partitions[i].timestamp, request->header.api_version);
+        offset_query_choose(errand, topic->partitions[i].timestamp, request->header.api_version);
     }
 }
 
@@ -212,7 +212,7 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     struct proto_kafka_list_offsets_response *response = request->response;
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
-    struct errands *all = errands_new(request, body->topics_count, partitions);
+    struct errands *all = lookups_new(request, body->topics_count, partitions);
     if (request->header.api_version >= OFFSET_NOT_AVAILABLE_SINCE)
         all->not_known = PROTO_KAFKA_OFFSET_NOT_AVAILABLE;
     response->topics_count = body->topics_count;
@@ -235,7 +235,7 @@ static void epoch_topic_add(struct errands *all, size_t index,
     out->partitions = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_partition,
                                       topic->partitions_count);
     for (size_t i = 0; i < topic->partitions_count; i++) {
-        struct errand *errand = errand_add(all, index, topic->partitions[i].partition);
+        struct errand *errand = lookup_add(all, index, topic->partitions[i].partition);
         out->partitions[i].partition = errand->partition;
         errand->error = &out->partitions[i].error_code;
         errand->leader_epoch = topic->partitions[i].current_leader_epoch;
@@ -252,7 +252,7 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
     struct proto_kafka_offset_for_leader_epoch_response *response = request->response;
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
-    struct errands *all = errands_new(request, body->topics_count, partitions);
+    struct errands *all = lookups_new(request, body->topics_count, partitions);
     response->topics_count = body->topics_count;
     response->topics = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_topic,
                                        body->topics_count);
@@ -264,8 +264,8 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
 
 // DELETE RECORDS
 
-static void cut_topic_add(struct errands *all, size_t index,
-                          struct proto_kafka_delete_records_response_topic *out) {
+static void deletion_topic_add(struct errands *all, size_t index,
+                               struct proto_kafka_delete_records_response_topic *out) {
     struct kafka_request *request = all->targets.request;
     const struct proto_kafka_delete_records_request *body = request->body;
     const struct proto_kafka_delete_records_request_topic *topic = &body->topics[index];
@@ -274,7 +274,7 @@ static void cut_topic_add(struct errands *all, size_t index,
     out->partitions = PROTO_KAFKA_NEW(&request->arena, delete_records_response_partition,
                                       topic->partitions_count);
     for (size_t i = 0; i < topic->partitions_count; i++) {
-        struct errand *errand = errand_add(all, index, topic->partitions[i].partition_index);
+        struct errand *errand = lookup_add(all, index, topic->partitions[i].partition_index);
         out->partitions[i].partition_index = errand->partition;
         out->partitions[i].low_watermark = -1;
         errand->error = &out->partitions[i].error_code;
@@ -291,10 +291,11 @@ void kafka_delete_records_handle(struct kafka_request *request) {
     struct proto_kafka_delete_records_response *response = request->response;
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
-    struct errands *all = errands_new(request, body->topics_count, partitions);
+    struct errands *all = lookups_new(request, body->topics_count, partitions);
     response->topics_count = body->topics_count;
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);
-    for (size_t i = 0; i < body->topics_count; i++) cut_topic_add(all, i, &response->topics[i]);
+    for (size_t i = 0; i < body->topics_count; i++)
+        deletion_topic_add(all, i, &response->topics[i]);
     kafka_targets_find(&all->targets, broker_topic_access(NULL, BROKER_OP_DELETE), on_targets);
 }

@@ -39,7 +39,7 @@ static void copied_append(struct filling *self, struct proto_kafka_records *reco
 }
 
 // Returns the part of the batch that lies within the entry, and adds the rest to `copied`.
-static struct rt_bytes batch_make(struct filling *self, const struct broker_polled_entry *entry) {
+static struct rt_bytes batch_build(struct filling *self, const struct broker_polled_entry *entry) {
     struct proto_pulsar_entry parts;
     rt_err err = proto_pulsar_entry_decode(rt_slice_bytes(entry->bytes), &parts);
     assert(!err);  // the poll has decoded it
@@ -50,8 +50,8 @@ static struct rt_bytes batch_make(struct filling *self, const struct broker_poll
     return (struct rt_bytes){0};
 }
 
-static void rest_append(struct filling *self, struct proto_kafka_records *records,
-                        struct rt_slice entry, struct rt_bytes rest) {
+static void batch_rest_append(struct filling *self, struct proto_kafka_records *records,
+                              struct rt_slice entry, struct rt_bytes rest) {
     if (rest.size < SHARED_BYTES_MIN) return rt_buf_append(&self->copied, rest);
     copied_append(self, records);
     kafka_records_append_slice(self->request, records,
@@ -80,14 +80,14 @@ static size_t records_fill(struct filling *self, const struct kafka_session_part
          used++) {
         const struct broker_polled_entry *entry = &polled->entries[used];
         size_t before = self->copied.size;
-        struct rt_bytes rest = batch_make(self, entry);
+        struct rt_bytes rest = batch_build(self, entry);
         size_t size = self->copied.size - before + rest.size;
         self->converted += size - rest.size;
         if (self->bytes && self->bytes + size > limit) {
             self->copied.size = before;
             break;
         }
-        rest_append(self, records, entry->bytes, rest);
+        batch_rest_append(self, records, entry->bytes, rest);
         self->bytes += size;
         if (size) reached = entry->behind.point.offset;
     }
@@ -115,7 +115,7 @@ static void internal_records_fill(struct filling *self, const struct kafka_inter
 
 // PARTITIONS
 
-static void throttle_note(struct filling *self, const struct broker_poll_item *item) {
+static void throttle_record(struct filling *self, const struct broker_poll_item *item) {
     uint64_t now_ns = rt_loop_now(self->request->server->loop);
     if (item->throttled_until_ns <= now_ns) {
         self->has_unthrottled |= item->polled.count > 0;
@@ -127,7 +127,8 @@ static void throttle_note(struct filling *self, const struct broker_poll_item *i
 
 // Gives the consumer an error until it seeks past a partial message. Sending a part would give a
 // wrong value, a null value would be a tombstone, and a gap a silent loss.
-static bool partial_refuse(struct filling *self, const struct kafka_session_partition *partition) {
+static bool partial_entry_refuse(struct filling *self,
+                                 const struct kafka_session_partition *partition) {
     const struct broker_polled *polled = &partition->item->polled;
     if (!polled->count || !polled->entries[0].is_partial ||
         polled->entries[0].offset > polled->begin)
@@ -154,12 +155,12 @@ static bool partition_fill(struct filling *self, struct kafka_session_partition 
         out->error_code = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
     out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
     if (!item && !partition->is_internal) return true;
-    if (item && partial_refuse(self, partition)) {
+    if (item && partial_entry_refuse(self, partition)) {
         out->error_code = PROTO_KAFKA_MESSAGE_TOO_LARGE;
         return true;
     }
     if (item) {
-        throttle_note(self, item);
+        throttle_record(self, item);
         broker_poll_item_release(item, records_fill(self, partition, &out->records));
     } else {
         internal_records_fill(self, partition->internal, &out->records);
@@ -178,14 +179,14 @@ static bool partition_fill(struct filling *self, struct kafka_session_partition 
     return has_moved || out->records.outside_size;
 }
 
-static struct kafka_session_partition *news_partition(struct rt_list *node) {
+static struct kafka_session_partition *changed_partition_of(struct rt_list *node) {
     return rt_container_of(node, struct broker_poll_item, news_link)->context;
 }
 
-static void failed_unbind(struct kafka_session *session) {
+static void failed_items_unbind(struct kafka_session *session) {
     kafka_session_drop_revoked(session);
     rt_list_each_safe (node, &session->round.news) {
-        struct kafka_session_partition *partition = news_partition(node);
+        struct kafka_session_partition *partition = changed_partition_of(node);
         enum broker_offset_outcome outcome = partition->item->outcome;
         if (outcome && outcome != BROKER_OFFSETS_NOT_KNOWN)
             kafka_session_unbind(partition, kafka_offsets_error(outcome));
@@ -214,7 +215,7 @@ static void candidates_list(struct kafka_session *session, bool is_full, struct 
             candidate_add(list, rt_container_of(node, struct kafka_session_partition, link));
         return;
     }
-    rt_list_each (node, &session->round.news) candidate_add(list, news_partition(node));
+    rt_list_each (node, &session->round.news) candidate_add(list, changed_partition_of(node));
     rt_list_each (node, &session->unbound)
         candidate_add(list, rt_container_of(node, struct kafka_session_partition, unbound_link));
     for (struct rt_list *node = session->fetched.next;
@@ -267,7 +268,7 @@ static size_t bytes_to_copy(const struct broker_polled *polled) {
 size_t kafka_fetch_bytes_to_copy(const struct kafka_session *session) {
     size_t bytes = 0;
     rt_list_each (node, &session->round.news)
-        bytes += bytes_to_copy(&news_partition(node)->item->polled);
+        bytes += bytes_to_copy(&changed_partition_of(node)->item->polled);
     return bytes;
 }
 
@@ -288,7 +289,7 @@ void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_sessi
                               .converted_max = converted_max};
     fetches->scratch.pulsar_plain_max = broker_expansion_max(request->server->loop);
     struct rt_buf candidates = {0};
-    failed_unbind(session);
+    failed_items_unbind(session);
     candidates_list(session, is_full, &candidates);
     topics_fill(&filling, (const void *)candidates.data, candidates.size / sizeof(struct candidate),
                 is_full);

@@ -123,8 +123,8 @@ static void partition_free(struct kafka_session *session,
     rt_free(topic);
 }
 
-static void partition_rest(struct kafka_session *session,
-                           struct kafka_session_partition *partition) {
+static void partition_pause(struct kafka_session *session,
+                            struct kafka_session_partition *partition) {
     if (partition->item) broker_poll_item_pause(partition->item);
     partition->is_fetched = false;
     partition->resting_since_ns = rt_loop_now(session->conn->server->loop);
@@ -133,8 +133,9 @@ static void partition_rest(struct kafka_session *session,
     rt_list_push_back(&session->resting, &partition->link);
 }
 
-static void partition_fetch(struct kafka_session_partition *partition,
-                            const struct proto_kafka_fetch_request_partition *asked, bool is_full) {
+static void partition_set_fetched(struct kafka_session_partition *partition,
+                                  const struct proto_kafka_fetch_request_partition *asked,
+                                  bool is_full) {
     struct kafka_session *session = partition->topic->session;
     if (is_full || !partition->is_fetched) {
         partition->is_fetched = true;
@@ -154,24 +155,25 @@ static void partition_fetch(struct kafka_session_partition *partition,
         kafka_session_unbind(partition, PROTO_KAFKA_NONE);
 }
 
-static bool has_room(const struct kafka_session *session, struct rt_bytes topic) {
+static bool has_capacity(const struct kafka_session *session, struct rt_bytes topic) {
     struct kafka_conn *conn = session->conn;
     return HASH_COUNT(session->partitions) < PARTITIONS_MAX &&
            broker_principal_admits(&conn->principal, partition_bytes(session, topic),
                                    conn->software);
 }
 
-static bool topic_fetch(struct kafka_session *session,
-                        const struct proto_kafka_fetch_request_topic *asked, bool is_full) {
+static bool topic_set_fetched(struct kafka_session *session,
+                              const struct proto_kafka_fetch_request_topic *asked, bool is_full) {
     struct kafka_session_topic *topic = topic_find(session, asked->topic);
     for (size_t i = 0; i < asked->partitions_count; i++) {
         int32_t index = asked->partitions[i].partition;
         struct kafka_session_partition *partition = partition_find(topic, index);
-        if (!partition && (asked->topic.size > NAME_SIZE_MAX || !has_room(session, asked->topic)))
+        if (!partition &&
+            (asked->topic.size > NAME_SIZE_MAX || !has_capacity(session, asked->topic)))
             return false;
         if (!topic) topic = topic_add(session, asked->topic);
-        partition_fetch(partition ? partition : partition_add(topic, index), &asked->partitions[i],
-                        is_full);
+        partition_set_fetched(partition ? partition : partition_add(topic, index),
+                              &asked->partitions[i], is_full);
     }
     return true;
 }
@@ -181,11 +183,11 @@ static void topic_forget(struct kafka_session *session,
     const struct kafka_session_topic *topic = topic_find(session, forgotten->topic);
     for (size_t i = 0; i < forgotten->partitions_count; i++) {
         struct kafka_session_partition *partition = partition_find(topic, forgotten->partitions[i]);
-        if (partition) partition_rest(session, partition);
+        if (partition) partition_pause(session, partition);
     }
 }
 
-static void resting_expire(struct kafka_session *session) {
+static void idle_partitions_expire(struct kafka_session *session) {
     uint64_t now_ns = rt_loop_now(session->conn->server->loop);
     rt_list_each_safe (node, &session->resting) {
         if (now_ns - partition_of(node)->resting_since_ns < RESTING_MAX_S * RT_NS_PER_S) return;
@@ -202,7 +204,7 @@ struct kafka_session_holder {
     UT_hash_handle hh;
 };
 
-static void id_end(struct kafka_session *session, struct kafka_fetches *fetches) {
+static void session_id_end(struct kafka_session *session, struct kafka_fetches *fetches) {
     struct kafka_session_holder *holder = session->holder;
     session->id = session->next_epoch = 0;
     session->holder = NULL;
@@ -215,10 +217,10 @@ static void id_end(struct kafka_session *session, struct kafka_fetches *fetches)
 }
 
 // Each loop has its part of geminga.kafkaMaxFetchSessions, and each account a share of that.
-static void id_renew(struct kafka_session *session, bool is_wanted) {
+static void session_id_renew(struct kafka_session *session, bool is_wanted) {
     const struct kafka_server *server = session->conn->server;
     struct kafka_fetches *fetches = server->states[KAFKA_FETCH];
-    id_end(session, fetches);
+    session_id_end(session, fetches);
     if (!is_wanted) return;
     struct rt_account *account = broker_principal_account(&session->conn->principal);
     struct kafka_session_holder *holder = NULL;
@@ -243,7 +245,7 @@ void kafka_session_forget(struct kafka_conn *conn) {
     rt_list_splice(&session->resting, &session->fetched);
     rt_list_each_safe (node, &session->resting) partition_free(session, partition_of(node));
     broker_poll_free(session->poll);
-    id_renew(session, false);
+    session_id_renew(session, false);
     rt_free(session);
     conn->states[KAFKA_FETCH] = NULL;
 }
@@ -263,7 +265,7 @@ int16_t kafka_session_check(const struct kafka_request *request) {
     return PROTO_KAFKA_NONE;
 }
 
-static struct kafka_session *session_for(const struct kafka_request *request) {
+static struct kafka_session *session_ensure(const struct kafka_request *request) {
     const struct proto_kafka_fetch_request *body = request->body;
     struct kafka_conn *conn = request->conn;
     struct kafka_session *session = conn->states[KAFKA_FETCH];
@@ -283,21 +285,21 @@ static struct kafka_session *session_for(const struct kafka_request *request) {
 
 struct kafka_session *kafka_session_update(const struct kafka_request *request) {
     const struct proto_kafka_fetch_request *body = request->body;
-    struct kafka_session *session = session_for(request);
+    struct kafka_session *session = session_ensure(request);
     bool is_full = kafka_fetch_is_full(body), fits = true;
     struct rt_list unnamed;
     rt_list_init(&unnamed);
     if (is_full) {
-        id_renew(session, body->session_epoch == EPOCH_FIRST);
+        session_id_renew(session, body->session_epoch == EPOCH_FIRST);
         rt_list_splice(&unnamed, &session->fetched);
     }
     session->next_epoch = session->next_epoch % INT32_MAX + 1;
-    resting_expire(session);
+    idle_partitions_expire(session);
     kafka_session_drop_revoked(session);
     for (size_t i = 0; fits && i < body->topics_count; i++)
-        fits = topic_fetch(session, &body->topics[i], is_full);
+        fits = topic_set_fetched(session, &body->topics[i], is_full);
     for (size_t i = 0; !is_full && i < body->forgotten_topics_data_count; i++)
         topic_forget(session, &body->forgotten_topics_data[i]);
-    rt_list_each_safe (node, &unnamed) partition_rest(session, partition_of(node));
+    rt_list_each_safe (node, &unnamed) partition_pause(session, partition_of(node));
     return fits ? session : NULL;
 }

@@ -39,7 +39,7 @@ static void members_describe(const struct kafka_classic *classic,
     }
 }
 
-static void describe_run(struct kafka_group_call *call) {
+static void group_describe(struct kafka_group_call *call) {
     const struct proto_kafka_describe_groups_response *response = call->request->response;
     struct proto_kafka_describe_groups_response_group *answer = &response->groups[call->index];
     const struct kafka_classic *classic = kafka_classic_of(call->group);
@@ -54,7 +54,7 @@ static void describe_run(struct kafka_group_call *call) {
                                          ? PROTO_KAFKA_GROUP_ID_NOT_FOUND
                                          : 0);
     }
-    int16_t error = kafka_request_grow(call->request, classic ? classic->bytes : 0);
+    int16_t error = kafka_request_grow_memory(call->request, classic ? classic->bytes : 0);
     if (error) return kafka_group_call_fail(call, error);
     const struct coord_group_summary summary = summary_of(call->group);
     answer->group_state = rt_bytes_of(summary.state);
@@ -86,7 +86,7 @@ static void describe_finish(struct kafka_request *request) {
 
 void kafka_describe_groups_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
-                                               .run = describe_run,
+                                               .run = group_describe,
                                                .fail = describe_fail,
                                                .finish = describe_finish,
                                                .takes_empty_name = true};
@@ -110,12 +110,12 @@ static bool filter_admits(const struct rt_bytes *filter, size_t count, const cha
     return !count;
 }
 
-static void coordinator_list(struct kafka_request *request, void *state) {
+static void groups_collect(struct kafka_request *request, void *state) {
     const struct proto_kafka_list_groups_request *body = request->body;
     const struct coord_group_space *space =
-        coord_machine_space(state, rt_bytes_of(request->conn->space));
-    if (!space ||
-        kafka_request_grow(request, kafka_request_estimate(request, 0, HASH_COUNT(space->groups))))
+        coord_machine_namespace(state, rt_bytes_of(request->conn->space));
+    if (!space || kafka_request_grow_memory(
+                      request, kafka_request_estimate(request, 0, HASH_COUNT(space->groups))))
         return;
     for (struct coord_group *group = space->groups; group; group = group->hh.next) {
         const struct coord_group_summary summary = summary_of(group);
@@ -182,6 +182,5 @@ void kafka_list_groups_handle(struct kafka_request *request) {
     if (body->states_filter_count + body->types_filter_count > FILTER_ITEMS_MAX)
         return list_answer(request, PROTO_KAFKA_INVALID_REQUEST, 0);
     request->state = rt_arena_zero(&request->arena, 1, sizeof(struct rt_buf));
-    kafka_machines_visit(request, kafka_group_machines(request->server), coordinator_list,
-                         on_listed);
+    kafka_machines_visit(request, kafka_group_machines(request->server), groups_collect, on_listed);
 }

@@ -56,7 +56,7 @@ static bool is_given_up(struct filling *self) {
 
 // ASKING THE OWNERS
 
-static void worker_go(struct worker *worker);
+static void worker_continue(struct worker *worker);
 
 static void on_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
@@ -67,14 +67,14 @@ static void on_answer(struct broker_retried_call *call, const struct broker_refu
         topic_fail(worker->filling);
     else if (offset >= 0)
         worker->partition->committed_offset = offset;
-    worker_go(worker);
+    worker_continue(worker);
 }
 
-static void workers_drop(struct filling *self) {
+static void worker_release(struct filling *self) {
     if (--self->busy == 0) topic_next(self);
 }
 
-static void worker_go(struct worker *worker) {
+static void worker_continue(struct worker *worker) {
     struct filling *self = worker->filling;
     const struct kafka_topic *found = self->lookup.topics;
     while (!is_given_up(self) && self->next_partition < self->topic->partitions_count) {
@@ -92,7 +92,7 @@ static void worker_go(struct worker *worker) {
         broker_retried_call_start(self->request->server->service, &worker->call);
         return rt_arena_fini(&arena);
     }
-    workers_drop(self);
+    worker_release(self);
 }
 
 static void on_found(struct kafka_lookup *lookup) {
@@ -109,13 +109,13 @@ static void on_found(struct kafka_lookup *lookup) {
     self->busy = WORKERS + 1;
     for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
         worker->filling = self;
-        worker_go(worker);
+        worker_continue(worker);
     }
-    workers_drop(self);
+    worker_release(self);
 }
 
 static void topic_find(struct filling *self) {
-    kafka_request_settle(self->request);
+    kafka_request_charge_memory(self->request);
     self->key = (struct kafka_topic_key){.name = self->topic->name};
     for (size_t i = 0; i < self->topic->partitions_count; i++) {
         const int32_t index = self->topic->partitions[i].partition_index;

@@ -36,7 +36,7 @@ void kafka_group_call_fail(struct kafka_group_call *call, int16_t error) {
     struct round *round = rt_container_of(call, struct round, call);
     round->error = error;
     rt_list_remove(&call->link);
-    coord_group_settle_later(call->group);
+    coord_group_check_later(call->group);
     broker_machine_answer(&round->machine_call, NULL);
 }
 
@@ -65,8 +65,8 @@ void kafka_group_calls_fail(struct coord_group *group) {
                               PROTO_KAFKA_NOT_COORDINATOR);
 }
 
-static void call_run(struct broker_machine_call *machine_call, struct broker_machine *machine,
-                     void *state) {
+static void on_group_machine(struct broker_machine_call *machine_call,
+                             struct broker_machine *machine, void *state) {
     struct round *round = rt_container_of(machine_call, struct round, machine_call);
     (void)machine;
     round->call.group = coord_group_open(state, machine_call->key);
@@ -77,12 +77,12 @@ static void call_run(struct broker_machine_call *machine_call, struct broker_mac
     rt_list_push_back(&round->call.group->calls, &round->call.link);
     if (is_former)
         return kafka_group_call_fail(&round->call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    if (round->api->operation == BROKER_OP_READ) coord_group_note_member(round->call.group);
+    if (round->api->operation == BROKER_OP_READ) coord_group_mark_member_seen(round->call.group);
     round->api->run(&round->call);
 }
 
-static void withdrawal_run(struct broker_machine_call *withdrawal, struct broker_machine *machine,
-                           void *state) {
+static void call_withdraw(struct broker_machine_call *withdrawal, struct broker_machine *machine,
+                          void *state) {
     struct round *round = rt_container_of(withdrawal, struct round, withdrawal);
     (void)machine;
     (void)state;
@@ -97,7 +97,7 @@ static void withdrawal_run(struct broker_machine_call *withdrawal, struct broker
 
 static void round_continue(struct round *round);
 
-static void call_leave(struct round *round) {
+static void call_release(struct round *round) {
     if (--round->under_way) return;
     round->call.index++;
     round_continue(round);
@@ -110,7 +110,7 @@ static void on_called(struct broker_machine_call *machine_call,
     round->call.request->hurry = NULL;
     round->lacks_metadata = refusal && refusal->reason == BROKER_REASON_NO_METADATA;
     if (error) round->api->fail(round->call.request, round->call.index, error);
-    call_leave(round);
+    call_release(round);
 }
 
 static void on_withdrawn(struct broker_machine_call *withdrawal,
@@ -118,14 +118,14 @@ static void on_withdrawn(struct broker_machine_call *withdrawal,
                          const struct broker_location *owner) {
     (void)refusal;  // the call then ends with its machine, or by its own limit of time
     (void)owner;
-    call_leave(rt_container_of(withdrawal, struct round, withdrawal));
+    call_release(rt_container_of(withdrawal, struct round, withdrawal));
 }
 
 static void request_hurry(struct kafka_request *request) {
     struct round *round = request->state;
     round->under_way++;
     round->withdrawal = (struct broker_machine_call){
-        .key = round->machine_call.key, .run = withdrawal_run, .done = on_withdrawn};
+        .key = round->machine_call.key, .run = call_withdraw, .done = on_withdrawn};
     broker_machine_call_start(kafka_group_machines(request->server), &round->withdrawal);
 }
 
@@ -140,7 +140,7 @@ static int16_t group_refusal(const struct round *round) {
         return PROTO_KAFKA_NOT_COORDINATOR;
     if (verdict == KAFKA_UNDECIDED || round->lacks_metadata)
         return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
-    return kafka_request_grow(request, 0);
+    return kafka_request_grow_memory(request, 0);
 }
 
 static void call_start(struct round *round) {
@@ -149,7 +149,7 @@ static void call_start(struct round *round) {
     round->machine_call = (struct broker_machine_call){
         .key =
             coord_group_key(request->conn->space, round->names[round->call.index], &request->arena),
-        .run = call_run,
+        .run = on_group_machine,
         .done = on_called};
     if (round->api->withdraw) request->hurry = request_hurry;
     broker_machine_call_start(kafka_group_machines(request->server), &round->machine_call);
@@ -219,8 +219,8 @@ struct fanout {
     void (*done)(struct kafka_request *request, int16_t error);
 };
 
-static void visit_run(struct broker_machine_call *call, struct broker_machine *machine,
-                      void *state) {
+static void machine_visit(struct broker_machine_call *call, struct broker_machine *machine,
+                          void *state) {
     const struct fanout *fanout = rt_container_of(call, struct fanout, call);
     (void)machine;
     fanout->visit(fanout->request, state);
@@ -232,7 +232,7 @@ static void on_visited(struct broker_machine_call *call, const struct broker_ref
     const struct fanout *fanout = rt_container_of(call, struct fanout, call);
     if (refusal && !owner)
         return fanout->done(fanout->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    if (kafka_request_grow(fanout->request, 0))
+    if (kafka_request_grow_memory(fanout->request, 0))
         return fanout->done(fanout->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     if (++call->partition == call->partitions) return fanout->done(fanout->request, 0);
     broker_machine_call_start(fanout->machines, call);
@@ -243,7 +243,7 @@ void kafka_machines_visit(struct kafka_request *request, struct broker_machines 
                           void (*done)(struct kafka_request *request, int16_t error)) {
     struct fanout *fanout = rt_arena_alloc(&request->arena, sizeof(*fanout));
     *fanout =
-        (struct fanout){.call = {.names_partition = true, .run = visit_run, .done = on_visited},
+        (struct fanout){.call = {.names_partition = true, .run = machine_visit, .done = on_visited},
                         .request = request,
                         .machines = machines,
                         .visit = visit,

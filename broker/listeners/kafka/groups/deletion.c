@@ -25,7 +25,7 @@ struct deletion {
 
 // ON THE COORDINATOR'S LOOP
 
-static void topics_compare(struct deletion *self, const struct coord_group *group) {
+static void new_topics_collect(struct deletion *self, const struct coord_group *group) {
     struct rt_buf list = {0};
     const struct coord_stored *each = group->records[COORD_SECTION_OFFSETS];
     for (; each && self->checks_offsets; each = each->hh.next) {
@@ -43,17 +43,17 @@ static void topics_compare(struct deletion *self, const struct coord_group *grou
     rt_buf_fini(&list);
 }
 
-static void deletion_run(struct kafka_group_call *call) {
+static void group_delete_serve(struct kafka_group_call *call) {
     struct deletion *self = call->request->state;
     struct coord_group *group = call->group;
     if (!coord_group_exists(group))
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
     if (coord_group_has_members(group))
         return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
-    topics_compare(self, group);
+    new_topics_collect(self, group);
     if (self->has_new_topics) {
         size_t bytes = kafka_request_estimate(call->request, self->topics.items_count, 0);
-        return kafka_group_call_fail(call, kafka_request_grow(call->request, bytes));
+        return kafka_group_call_fail(call, kafka_request_grow_memory(call->request, bytes));
     }
     if (group->kind && kafka_kind_calls(group->kind)->prepare_deletion)
         return kafka_kind_calls(group->kind)->prepare_deletion(group, call);
@@ -62,7 +62,7 @@ static void deletion_run(struct kafka_group_call *call) {
 
 // ON THE CONNECTION'S LOOP
 
-static void group_call(struct deletion *self);
+static void group_call_start(struct deletion *self);
 
 static void next_group_delete(struct kafka_request *request) {
     const struct proto_kafka_delete_groups_response *response = request->response;
@@ -77,7 +77,7 @@ static void next_group_delete(struct kafka_request *request) {
     self->checks_offsets =
         broker_principal_ruling(principal, &access).verdict != BROKER_RULES_ALLOW;
     self->topics.items_count = self->checks = 0;
-    group_call(self);
+    group_call_start(self);
 }
 
 static void group_end(struct deletion *self, int16_t error) {
@@ -95,7 +95,7 @@ static void on_topics_checked(struct kafka_targets *targets) {
             presence == KAFKA_TOPIC_EXISTS && error == PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
         return group_end(self, is_denied ? error : PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     }
-    group_call(self);
+    group_call_start(self);
 }
 
 static void deletion_fail(struct kafka_request *request, size_t index, int16_t error) {
@@ -121,9 +121,9 @@ static void deletion_finish(struct kafka_request *request) {
                        on_topics_checked);
 }
 
-static void group_call(struct deletion *self) {
+static void group_call_start(struct deletion *self) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DELETE,
-                                               .run = deletion_run,
+                                               .run = group_delete_serve,
                                                .fail = deletion_fail,
                                                .finish = deletion_finish,
                                                .takes_empty_name = true};

@@ -29,7 +29,7 @@ int16_t kafka_group_claim(struct coord_group *group, const struct coord_group_ki
     if (exists && (!both_have_offsets || coord_group_has_members(group)))
         return PROTO_KAFKA_GROUP_ID_NOT_FOUND;
     if (group->kind && group->holds) return PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-    if (!exists && !coord_group_has_room(group, 0)) return PROTO_KAFKA_POLICY_VIOLATION;
+    if (!exists && !coord_group_has_memory(group, 0)) return PROTO_KAFKA_POLICY_VIOLATION;
     if (group->kind) {
         struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
         coord_changes_remove_kinds(changes);

@@ -36,7 +36,7 @@ static void module_open(struct kafka_server *server) {
         .lookup_abandon = kafka_group_lookup_abandon,
         .is_replaced = kafka_group_topic_is_replaced,
         .open = coordinator_open,
-        .applied = kafka_views_follow,
+        .applied = kafka_views_apply_record,
         .close = coordinator_close,
         .review = kafka_pending_review,
         .fail_calls = kafka_group_calls_fail};

@@ -152,12 +152,12 @@ static bool commit_fits(struct coord_group *group, const struct change *change) 
         else if (offset.metadata.size > former.metadata.size)
             growth += offset.metadata.size - former.metadata.size;
     }
-    return total <= COMMIT_BYTES_MAX && (!growth || coord_group_has_room(group, growth));
+    return total <= COMMIT_BYTES_MAX && (!growth || coord_group_has_memory(group, growth));
 }
 
 // The end of a transaction compares pending with committed offsets, so it must see all earlier
 // commits. Without transactions, commits need not wait for each other.
-static void commit_run(struct kafka_group_call *call) {
+static void offsets_commit(struct kafka_group_call *call) {
     const struct change *change = call->request->state;
     struct coord_group *group = call->group;
     bool is_pending = change->claim.use == KAFKA_OFFSETS_TXN_COMMIT;
@@ -183,7 +183,7 @@ static void commit_run(struct kafka_group_call *call) {
         offset.transactional_id = change->txn.transactional_id;
         coord_changes_put_offset(
             changes, is_pending ? COORD_SECTION_PENDING : COORD_SECTION_OFFSETS, &offset);
-        coord_changes_divide(changes);
+        coord_changes_flush_if_large(changes);
     }
     changes_store_and_end(changes, call);
 }
@@ -196,8 +196,10 @@ static void commit_fail(struct kafka_request *request, size_t index, int16_t err
     }
 }
 
-static const struct kafka_group_api commit_api = {
-    .operation = BROKER_OP_READ, .run = commit_run, .fail = commit_fail, .takes_empty_name = true};
+static const struct kafka_group_api commit_api = {.operation = BROKER_OP_READ,
+                                                  .run = offsets_commit,
+                                                  .fail = commit_fail,
+                                                  .takes_empty_name = true};
 
 #define COMMIT_ITEM(given, answer)                                 \
     ((struct item){.partition = (given).partition_index,           \
@@ -316,7 +318,7 @@ static int16_t deletion_check(const struct coord_group *group) {
                : 0;
 }
 
-static void deletion_run(struct kafka_group_call *call) {
+static void offsets_delete(struct kafka_group_call *call) {
     const struct change *change = call->request->state;
     struct coord_group *group = call->group;
     int16_t error = deletion_check(group);
@@ -356,7 +358,7 @@ static void deletion_finish(struct kafka_request *request) {
 
 void kafka_offset_delete_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DELETE,
-                                               .run = deletion_run,
+                                               .run = offsets_delete,
                                                .fail = deletion_fail,
                                                .finish = deletion_finish};
     const struct proto_kafka_offset_delete_request *body = request->body;

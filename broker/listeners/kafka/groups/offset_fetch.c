@@ -77,13 +77,14 @@ struct places {
     size_t count;
 };
 
-static int places_compare(const void *left, const void *right) {
+static int partitions_compare(const void *left, const void *right) {
     const struct place *a = left, *b = right;
     int order = rt_bytes_compare(a->topic, b->topic);
     return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-static struct places places_of(const struct kafka_group_call *call, enum coord_section section) {
+static struct places partitions_collect(const struct kafka_group_call *call,
+                                        enum coord_section section) {
     const struct coord_stored *each = call->group->records[section];
     struct places places = {
         .items = rt_arena_zero(&call->request->arena, HASH_COUNT(each) + 1, sizeof(struct place))};
@@ -91,12 +92,12 @@ static struct places places_of(const struct kafka_group_call *call, enum coord_s
         const struct coord_offset offset = coord_stored_offset(each, section);
         places.items[places.count++] = (struct place){offset.topic, offset.partition};
     }
-    qsort(places.items, places.count, sizeof(struct place), places_compare);
+    qsort(places.items, places.count, sizeof(struct place), partitions_compare);
     return places;
 }
 
 static void committed_partitions_list(const struct kafka_group_call *call) {
-    const struct places places = places_of(call, COORD_SECTION_OFFSETS);
+    const struct places places = partitions_collect(call, COORD_SECTION_OFFSETS);
     struct rt_arena *arena = &call->request->arena;
     struct proto_kafka_offset_fetch_response_group *answer = answer_of(call->request, call->index);
     struct proto_kafka_offset_fetch_response_partition *partitions =
@@ -122,12 +123,13 @@ static struct origins topic_fill(const struct kafka_group_call *call,
     struct coord_offset wanted = {.topic =
                                       coord_offset_topic_name(call->group->space, topic->name)},
                         found;
-    for (size_t i = 0; i < topic->partitions_count && !kafka_request_grow(call->request, 0); i++) {
+    for (size_t i = 0; i < topic->partitions_count && !kafka_request_grow_memory(call->request, 0);
+         i++) {
         struct proto_kafka_offset_fetch_response_partition *partition = &topic->partitions[i];
         const struct place place = {wanted.topic, partition->partition_index};
         wanted.partition = place.partition;
         if (unstable.count &&
-            bsearch(&place, unstable.items, unstable.count, sizeof(place), places_compare))
+            bsearch(&place, unstable.items, unstable.count, sizeof(place), partitions_compare))
             partition->error_code = PROTO_KAFKA_UNSTABLE_OFFSET_COMMIT;
         if (partition->error_code || wanted.topic.size > BROKER_NAME_MAX ||
             !coord_group_offset(call->group, &wanted, &found))
@@ -153,23 +155,23 @@ static void on_confirmed(struct broker_machine_write *write, const struct broker
     size_t listed = HASH_COUNT(call->group->records[COORD_SECTION_PENDING]);
     if (!fetch->groups[call->index].topics)
         listed += HASH_COUNT(call->group->records[COORD_SECTION_OFFSETS]);
-    int16_t error = kafka_request_grow(request, kafka_request_estimate(request, 0, listed));
+    int16_t error = kafka_request_grow_memory(request, kafka_request_estimate(request, 0, listed));
     if (error) return kafka_group_call_fail(call, error);
     if (fetch->groups[call->index].topics)
         named_partitions_list(request, call->index, 0);
     else
         committed_partitions_list(call);
     const struct places unstable =
-        body->require_stable ? places_of(call, COORD_SECTION_PENDING) : (struct places){0};
+        body->require_stable ? partitions_collect(call, COORD_SECTION_PENDING) : (struct places){0};
     struct origins *origins =
         rt_arena_zero(&request->arena, answer->topics_count + 1, sizeof(*origins));
     for (size_t i = 0; i < answer->topics_count; i++)
         origins[i] = topic_fill(call, &answer->topics[i], unstable);
     fetch->origins[call->index] = origins;
-    kafka_group_call_fail(call, kafka_request_grow(request, 0));
+    kafka_group_call_fail(call, kafka_request_grow_memory(request, 0));
 }
 
-static void fetch_run(struct kafka_group_call *call) {
+static void offset_fetch_serve(struct kafka_group_call *call) {
     const struct fetch *fetch = call->request->state;
     const struct kafka_member_claim claim = {.use = KAFKA_OFFSETS_FETCH,
                                              .api_version = call->request->header.api_version,
@@ -250,7 +252,7 @@ static void offsets_read(struct kafka_request *request);
 
 // An owner may have no awaited offset because it has just been committed, so the coordinator is
 // asked again.
-static void on_awaited(struct kafka_request *request, bool has_asked) {
+static void on_awaited_offsets(struct kafka_request *request, bool has_asked) {
     const struct proto_kafka_offset_fetch_response *response = request->response;
     struct fetch *fetch = request->state;
     for (size_t i = 0; i < response->groups_count; i++) {
@@ -263,7 +265,7 @@ static void on_awaited(struct kafka_request *request, bool has_asked) {
 
 // Gives partitions that lack an offset in the second read the result of the first. Only named
 // partitions can lack one, and both reads have them in the same order.
-static void readings_join(struct kafka_request *request, size_t index) {
+static void readings_merge(struct kafka_request *request, size_t index) {
     const struct fetch *fetch = request->state;
     const struct proto_kafka_offset_fetch_response_group *first = &fetch->first[index];
     const struct proto_kafka_offset_fetch_response_group *answer = answer_of(request, index);
@@ -286,10 +288,10 @@ static void on_topics_checked(struct kafka_request *request) {
     for (size_t i = 0; i < response->groups_count; i++) {
         size_t count = topics_to_check(&response->groups[i]);
         if (count) group_filter(request, i, checks);
-        if (fetch->first) readings_join(request, i);
+        if (fetch->first) readings_merge(request, i);
         checks += count;
     }
-    fetch->first ? response_send(request) : kafka_awaited_offsets_fill(request, on_awaited);
+    fetch->first ? response_send(request) : kafka_awaited_offsets_fill(request, on_awaited_offsets);
 }
 
 static void fetch_finish(struct kafka_request *request) {
@@ -306,7 +308,7 @@ static void fetch_finish(struct kafka_request *request) {
             const struct origins *origins = &fetch->origins[i][j];
             *check++ =
                 (struct kafka_topic_check){.key = {.name = answer->topics[j].name,
-                                                   .id = kafka_topic_id_shown(&origins->newest)},
+                                                   .id = kafka_topic_id_to_uuid(&origins->newest)},
                                            .group = answer->group_id,
                                            .operation = BROKER_OP_DESCRIBE,
                                            .is_quiet = !fetch->groups[i].topics,
@@ -318,7 +320,7 @@ static void fetch_finish(struct kafka_request *request) {
 
 static void offsets_read(struct kafka_request *request) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
-                                               .run = fetch_run,
+                                               .run = offset_fetch_serve,
                                                .fail = fetch_fail,
                                                .finish = fetch_finish,
                                                .takes_empty_name = true};

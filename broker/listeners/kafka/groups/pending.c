@@ -18,8 +18,8 @@ static bool txns_equal(struct broker_txn_id a, struct broker_txn_id b) {
 }
 
 // As in Kafka, an offset that was sent later wins, whichever transaction ends first.
-static rt_err offsets_end(struct coord_group *group, struct broker_txn_id txn, bool commits,
-                          struct broker_machine_write *write) {
+static rt_err pending_offsets_end(struct coord_group *group, struct broker_txn_id txn, bool commits,
+                                  struct broker_machine_write *write) {
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
     for (struct coord_stored *each = group->records[COORD_SECTION_PENDING]; each;
          each = each->hh.next) {
@@ -29,7 +29,7 @@ static rt_err offsets_end(struct coord_group *group, struct broker_txn_id txn, b
             (!coord_group_offset(group, &pending, &current) || current.order < pending.order))
             coord_changes_put_offset(changes, COORD_SECTION_OFFSETS, &pending);
         coord_changes_remove(changes, COORD_SECTION_PENDING, each->name);
-        coord_changes_divide(changes);
+        coord_changes_flush_if_large(changes);
     }
     return coord_changes_store(changes, write);
 }
@@ -59,14 +59,14 @@ void kafka_group_txn_end_start(struct kafka_server *server, const char *space,
     rt_arena_fini(&arena);
 }
 
-static void report_answer(struct broker_machine_write *write,
-                          const struct broker_refusal *refusal) {
+static void txn_end_answer(struct broker_machine_write *write,
+                           const struct broker_refusal *refusal) {
     struct report *report = rt_container_of(write, struct report, write);
     broker_remote_answer(report->request, refusal, RT_BYTES_LITERAL(""));
     rt_free(report);
 }
 
-static void report_run(struct broker_remote_request *request) {
+static void txn_end_serve(struct broker_remote_request *request) {
     static const struct broker_refusal malformed = {BROKER_REASON_NOT_ALLOWED,
                                                     "The end of the transaction is malformed"};
     static const struct broker_refusal busy = {BROKER_REASON_NOT_READY,
@@ -74,19 +74,20 @@ static void report_run(struct broker_remote_request *request) {
     struct rt_reader reader = rt_reader_over(request->bytes);
     struct report *report = RT_NEW(struct report);
     struct broker_txn_id txn;
-    *report = (struct report){.write.done = report_answer, .request = request};
+    *report = (struct report){.write.done = txn_end_answer, .request = request};
     txn.most = rt_read_be64(&reader);
     txn.least = rt_read_be64(&reader);
     bool commits = rt_read_u8(&reader);
-    if (!rt_reader_done(&reader)) return report_answer(&report->write, &malformed);
+    if (!rt_reader_done(&reader)) return txn_end_answer(&report->write, &malformed);
     struct coord_group *group = coord_group_open(request->state, request->key);
-    if (!group) return report_answer(&report->write, NULL);  // no offset was taken for such a name
-    if (offsets_end(group, txn, commits, &report->write)) report_answer(&report->write, &busy);
+    if (!group) return txn_end_answer(&report->write, NULL);  // no offset was taken for such a name
+    if (pending_offsets_end(group, txn, commits, &report->write))
+        txn_end_answer(&report->write, &busy);
 }
 
 void kafka_pending_handler_add(struct kafka_server *server) {
     const struct broker_remote_handler handler = {
-        .name = END_HANDLER, .machines = kafka_group_machines(server), .run = report_run};
+        .name = END_HANDLER, .machines = kafka_group_machines(server), .run = txn_end_serve};
     broker_remote_handler_add(server->service, &handler);
 }
 
@@ -114,7 +115,8 @@ static void on_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict ver
     bool may_commit = verdict == KAFKA_TXN_UNDECIDED ||
                       (verdict == KAFKA_TXN_OPEN && txns_equal(check->txn, self->txn));
     if (!may_commit)
-        RT_IGNORE(offsets_end(group, self->txn, false, NULL));  // the next review repeats it
+        RT_IGNORE(
+            pending_offsets_end(group, self->txn, false, NULL));  // the next review repeats it
     check_free(self->coordinator->own, self);
 }
 

@@ -29,7 +29,7 @@ struct coord_topic_id kafka_topic_id_stored(const struct kafka_topic *topic) {
     return id;
 }
 
-struct proto_kafka_uuid kafka_topic_id_shown(const struct coord_topic_id *id) {
+struct proto_kafka_uuid kafka_topic_id_to_uuid(const struct coord_topic_id *id) {
     struct proto_kafka_uuid shown;
     memcpy(shown.bytes, id->bytes, sizeof(shown.bytes));
     return shown;
@@ -62,7 +62,7 @@ void kafka_group_lookup_start(struct coord_groups *groups, struct coord_lookup *
     struct kafka_topic_key *keys = rt_arena_zero(lookup->arena, lookup->count + 1, sizeof(*keys));
     for (size_t i = 0; i < lookup->count; i++) {
         const struct coord_topic_key *key = &lookup->keys[i];
-        keys[i] = (struct kafka_topic_key){key->name, kafka_topic_id_shown(&key->id),
+        keys[i] = (struct kafka_topic_key){key->name, kafka_topic_id_to_uuid(&key->id),
                                            key->partitions_min};
     }
     *search = (struct coordinator_search){.lookup = {.space = lookup->space,

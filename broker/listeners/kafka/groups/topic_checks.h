@@ -28,7 +28,7 @@ void kafka_topics_check(struct kafka_request *request, struct kafka_topic_check 
 
 bool kafka_topic_has_id(const struct kafka_topic *topic, const struct coord_topic_id *id);
 struct coord_topic_id kafka_topic_id_stored(const struct kafka_topic *topic);
-struct proto_kafka_uuid kafka_topic_id_shown(const struct coord_topic_id *id);
+struct proto_kafka_uuid kafka_topic_id_to_uuid(const struct coord_topic_id *id);
 
 // For struct coord_protocol.
 void kafka_group_lookup_start(struct coord_groups *groups, struct coord_lookup *lookup);

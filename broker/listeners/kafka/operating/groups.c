@@ -13,14 +13,14 @@
 
 // LISTING. While a coordinator moves, two brokers may name its groups.
 
-static void list_prepare(struct kafka_job *job, size_t index, void *body,
-                         struct broker_remote_call *call, struct rt_arena *arena) {
+static void list_request_build(struct kafka_job *job, size_t index, void *body,
+                               struct broker_remote_call *call, struct rt_arena *arena) {
     (void)body;
     (void)arena;
     call->broker = rt_bytes_of(job->brokers[index]);
 }
 
-static int16_t list_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t list_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_list_groups_response *list = response;
     (void)index;
     for (size_t i = 0; i < list->groups_count; i++) {
@@ -53,14 +53,14 @@ static void list_answer(struct kafka_job *job) {
     kafka_job_answer(job);
 }
 
-static void brokers_ask(struct kafka_job *job) {
-    static const struct kafka_round round = {&proto_kafka_list_groups_api, 5, list_prepare,
-                                             list_take};
+static void brokers_query_groups(struct kafka_job *job) {
+    static const struct kafka_round round = {&proto_kafka_list_groups_api, 5, list_request_build,
+                                             list_response_read};
     kafka_job_ask(job, &round, job->broker_count, list_answer);
 }
 
 void kafka_job_list_groups(struct kafka_job *job) {
-    kafka_job_list_brokers(job, brokers_ask);
+    kafka_job_list_brokers(job, brokers_query_groups);
 }
 
 // FINDING A GROUP. `kept` has the coordinator's answer, and the rows by partition and topic.
@@ -69,7 +69,7 @@ json_t *kafka_job_group(const struct kafka_job *job) {
     return json_object_get(job->kept, "group");
 }
 
-bool kafka_job_group_shares(const struct kafka_job *job) {
+bool kafka_job_is_share_group(const struct kafka_job *job) {
     return strcmp(rt_json_text_of(kafka_job_group(job), "type"), "share") == 0;
 }
 
@@ -96,8 +96,8 @@ static json_t *row_add(struct kafka_job *job, struct rt_bytes topic, int64_t par
     return row;
 }
 
-static void fetch_prepare(struct kafka_job *job, size_t index, void *body,
-                          struct broker_remote_call *call, struct rt_arena *arena) {
+static void fetch_request_build(struct kafka_job *job, size_t index, void *body,
+                                struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_offset_fetch_request *request = body;
     (void)index;
     (void)arena;
@@ -105,7 +105,7 @@ static void fetch_prepare(struct kafka_job *job, size_t index, void *body,
     call->topic = kafka_job_coordinator(job);
 }
 
-static int16_t fetch_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t fetch_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_offset_fetch_response *answer = response;
     (void)index;
     for (size_t t = 0; !answer->error_code && t < answer->topics_count; t++) {
@@ -117,8 +117,8 @@ static int16_t fetch_take(struct kafka_job *job, size_t index, void *response) {
     return answer->error_code;
 }
 
-static void shares_prepare(struct kafka_job *job, size_t index, void *body,
-                           struct broker_remote_call *call, struct rt_arena *arena) {
+static void shares_request_build(struct kafka_job *job, size_t index, void *body,
+                                 struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_describe_share_group_offsets_request *request = body;
     (void)index;
     request->groups = PROTO_KAFKA_NEW(arena, describe_share_group_offsets_request_group, 1);
@@ -127,7 +127,7 @@ static void shares_prepare(struct kafka_job *job, size_t index, void *body,
     call->topic = kafka_job_coordinator(job);
 }
 
-static int16_t shares_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t shares_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_describe_share_group_offsets_response *answer = response;
     (void)index;
     if (!answer->groups_count) return PROTO_KAFKA_UNKNOWN_SERVER_ERROR;
@@ -144,20 +144,20 @@ static int16_t shares_take(struct kafka_job *job, size_t index, void *response) 
 }
 
 static void offsets_fetch(struct kafka_job *job) {
-    static const struct kafka_round commits = {&proto_kafka_offset_fetch_api, 7, fetch_prepare,
-                                               fetch_take},
+    static const struct kafka_round commits = {&proto_kafka_offset_fetch_api, 7,
+                                               fetch_request_build, fetch_response_read},
                                     shares = {&proto_kafka_describe_share_group_offsets_api, 1,
-                                              shares_prepare, shares_take};
-    kafka_job_ask(job, kafka_job_group_shares(job) ? &shares : &commits, 1, job->found);
+                                              shares_request_build, shares_response_read};
+    kafka_job_ask(job, kafka_job_is_share_group(job) ? &shares : &commits, 1, job->found);
 }
 
-static int16_t group_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t group_response_read(struct kafka_job *job, size_t index, void *response) {
     (void)index;
     return json_object_update(job->kept, response) ? PROTO_KAFKA_UNKNOWN_SERVER_ERROR : 0;
 }
 
 static void coordinator_ask(struct kafka_job *job, kafka_job_step *then) {
-    static const struct kafka_round round = {.take = group_take};
+    static const struct kafka_round round = {.take = group_response_read};
     if (!job->group) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, "group is missing");
     if (strlen(job->group) > COORD_GROUP_NAME_MAX)
         return kafka_job_fail(job, PROTO_KAFKA_INVALID_GROUP_ID);
@@ -182,7 +182,7 @@ static void missing_rows_add(struct kafka_job *job) {
 }
 
 void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then) {
-    if (kafka_job_group_shares(job)) return kafka_rows_locate(job, then);
+    if (kafka_job_is_share_group(job)) return kafka_rows_locate(job, then);
     json_t *known = job->rows, *topics = json_object();
     json_object_set_new(job->kept, "known", known);
     job->rows = json_array();
@@ -208,7 +208,7 @@ static void description_answer(struct kafka_job *job) {
     for (size_t i = 0; i < json_array_size(job->rows); i++) {
         const json_t *row = json_array_get(job->rows, i);
         int64_t offset = kafka_row_number(row, "offset"), lag = kafka_row_number(row, "lag");
-        is_known &= lag >= 0 || (offset < 0 && !kafka_job_group_shares(job));
+        is_known &= lag >= 0 || (offset < 0 && !kafka_job_is_share_group(job));
         has_lag |= lag >= 0;
         if (lag > 0) sum += lag;
     }
@@ -217,7 +217,7 @@ static void description_answer(struct kafka_job *job) {
     kafka_job_answer(job);
 }
 
-static void lags_ask(struct kafka_job *job) {
+static void lags_query(struct kafka_job *job) {
     kafka_rows_ask_lags(job, description_answer);
 }
 
@@ -225,24 +225,24 @@ static void lags_ask(struct kafka_job *job) {
 // which alone knows whether the offsets have jumped.
 static void lags_set(struct kafka_job *job) {
     bool may_have_jumped = false;
-    kafka_rows_sift(job);
-    for (size_t i = 0; i < json_array_size(job->rows) && !kafka_job_group_shares(job); i++) {
+    kafka_rows_filter(job);
+    for (size_t i = 0; i < json_array_size(job->rows) && !kafka_job_is_share_group(job); i++) {
         json_t *row = json_array_get(job->rows, i);
         int64_t offset = kafka_row_number(row, "offset"), end = kafka_row_number(row, "endOffset");
         if (offset < 0 || end < 0) continue;
         kafka_row_set(row, "lag", end > offset ? end - offset : 0);
         may_have_jumped |= end - offset >= BROKER_OFFSET_JUMP_MIN;
     }
-    if (may_have_jumped) return kafka_rows_locate(job, lags_ask);
+    if (may_have_jumped) return kafka_rows_locate(job, lags_query);
     description_answer(job);
 }
 
-static void ends_ask(struct kafka_job *job) {
+static void end_offsets_query(struct kafka_job *job) {
     job->tolerates_errors = true;
     kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, lags_set);
 }
 
-static void member_copy(json_t *to, const json_t *from, const char *name) {
+static void json_member_copy(json_t *to, const json_t *from, const char *name) {
     json_t *value = json_object_get(from, name);
     if (value) json_object_set(to, name, value);
 }
@@ -251,14 +251,14 @@ static void member_copy(json_t *to, const json_t *from, const char *name) {
 // describe.
 static void member_describe(struct kafka_job *job, json_t *member) {
     const json_t *assignment = json_object_get(member, "assignment");
-    for (size_t i = 0; i < json_array_size(assignment) && !kafka_job_group_shares(job); i++) {
+    for (size_t i = 0; i < json_array_size(assignment) && !kafka_job_is_share_group(job); i++) {
         const json_t *item = json_array_get(assignment, i);
         int64_t partition = kafka_row_number(item, "partition");
         json_t *row = kafka_job_committed_row(job, item);
         if (partition < 0) continue;  // The group's leader may have written anything.
         if (!row) row = row_add(job, kafka_row_topic(item), partition, -1);
-        member_copy(row, member, "memberId");
-        member_copy(row, member, "clientId");
+        json_member_copy(row, member, "memberId");
+        json_member_copy(row, member, "clientId");
     }
     kafka_row_set(member, "partitions", (int64_t)json_array_size(assignment));
     json_object_del(member, "assignment");
@@ -272,13 +272,13 @@ static void group_describe(struct kafka_job *job) {
     const json_t *members = json_object_get(group, "members");
     for (size_t i = 0; i < json_array_size(offsets); i++) {
         json_t *row = kafka_job_committed_row(job, json_array_get(offsets, i));
-        if (row) member_copy(row, json_array_get(offsets, i), "commitTimestamp");
+        if (row) json_member_copy(row, json_array_get(offsets, i), "commitTimestamp");
     }
     for (size_t i = 0; i < json_array_size(members); i++)
         member_describe(job, json_array_get(members, i));
-    for (size_t i = 0; shown[i]; i++) member_copy(job->answer, group, shown[i]);
-    member_copy(job->answer, job->kept, "complete");
-    kafka_job_locate_group(job, ends_ask);
+    for (size_t i = 0; shown[i]; i++) json_member_copy(job->answer, group, shown[i]);
+    json_member_copy(job->answer, job->kept, "complete");
+    kafka_job_locate_group(job, end_offsets_query);
 }
 
 void kafka_job_describe_group(struct kafka_job *job) {
@@ -287,8 +287,8 @@ void kafka_job_describe_group(struct kafka_job *job) {
 
 // DELETING
 
-static void deletion_prepare(struct kafka_job *job, size_t index, void *body,
-                             struct broker_remote_call *call, struct rt_arena *arena) {
+static void deletion_request_build(struct kafka_job *job, size_t index, void *body,
+                                   struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_delete_groups_request *request = body;
     (void)index;
     request->groups_names = rt_arena_alloc(arena, sizeof(*request->groups_names));
@@ -296,7 +296,7 @@ static void deletion_prepare(struct kafka_job *job, size_t index, void *body,
     call->topic = kafka_job_coordinator(job);
 }
 
-static int16_t deletion_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t deletion_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_delete_groups_response *answer = response;
     (void)job;
     (void)index;
@@ -305,8 +305,8 @@ static int16_t deletion_take(struct kafka_job *job, size_t index, void *response
 }
 
 static void group_delete(struct kafka_job *job) {
-    static const struct kafka_round round = {&proto_kafka_delete_groups_api, 2, deletion_prepare,
-                                             deletion_take};
+    static const struct kafka_round round = {&proto_kafka_delete_groups_api, 2,
+                                             deletion_request_build, deletion_response_read};
     kafka_job_ask(job, &round, 1, kafka_job_answer_empty);
 }
 

@@ -35,7 +35,7 @@ struct meaning {
     const char *text;
 };
 
-static struct meaning meaning_of(int16_t error) {
+static struct meaning error_meaning_of(int16_t error) {
     static const char has_members[] = "The group has members. Stop its consumers first";
     static const struct meaning meanings[] = {
         {PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED, BROKER_MANAGE_FORBIDDEN,
@@ -73,11 +73,11 @@ static struct meaning meaning_of(int16_t error) {
 }
 
 static bool is_temporary(int16_t error) {
-    return error && meaning_of(error).refusal == BROKER_MANAGE_UNAVAILABLE;
+    return error && error_meaning_of(error).refusal == BROKER_MANAGE_UNAVAILABLE;
 }
 
 void kafka_job_fail(struct kafka_job *job, int16_t error) {
-    const struct meaning meaning = meaning_of(error);
+    const struct meaning meaning = error_meaning_of(error);
     const char *text = error == PROTO_KAFKA_BROKER_NOT_AVAILABLE ? job->why : meaning.text;
     kafka_job_refuse(job, meaning.refusal,
                      rt_arena_print(&job->arena, "%s (%s)%s", text ? text : meaning.text,
@@ -120,7 +120,7 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     return true;
 }
 
-static int16_t answer_take(struct kafka_job *job, size_t index, struct rt_bytes answer) {
+static int16_t response_read(struct kafka_job *job, size_t index, struct rt_bytes answer) {
     const struct kafka_round *round = job->round;
     struct rt_arena arena = {0};
     json_t *value = NULL;
@@ -145,7 +145,7 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     struct kafka_job *job = rt_container_of(fan_out, struct kafka_job, fan_out);
     int16_t *error = &job->errors[index];
     if (!refusal) {
-        *error = answer_take(job, index, answer);
+        *error = response_read(job, index, answer);
     } else if (refusal->reason == BROKER_REASON_TOO_LARGE) {
         *error = PROTO_KAFKA_MESSAGE_TOO_LARGE;
     } else {
@@ -158,9 +158,9 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     return false;
 }
 
-static void pass_start(struct broker_steps *steps);
+static void fan_out_start(struct broker_steps *steps);
 
-static void on_passed(struct broker_fan_out *fan_out) {
+static void on_fan_out_done(struct broker_fan_out *fan_out) {
     struct kafka_job *job = rt_container_of(fan_out, struct kafka_job, fan_out);
     int16_t doubt = 0;
     if (job->final_error) return kafka_job_fail(job, job->final_error);
@@ -168,15 +168,15 @@ static void on_passed(struct broker_fan_out *fan_out) {
         if (is_temporary(job->errors[i])) doubt = job->errors[i];
     }
     if (doubt && !job->server->is_stopping &&
-        broker_steps_repeat(&job->steps, job->end_ns, pass_start))
+        broker_steps_repeat(&job->steps, job->end_ns, fan_out_start))
         return;
     if (doubt && !job->tolerates_errors) return kafka_job_fail(job, doubt);
     job->then(job);
 }
 
-static void pass_start(struct broker_steps *steps) {
+static void fan_out_start(struct broker_steps *steps) {
     struct kafka_job *job = rt_container_of(steps, struct kafka_job, steps);
-    if (!broker_fan_out_start(job->server->service, &job->fan_out)) on_passed(&job->fan_out);
+    if (!broker_fan_out_start(job->server->service, &job->fan_out)) on_fan_out_done(&job->fan_out);
 }
 
 void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_t count,
@@ -190,8 +190,8 @@ void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_
                                            .concurrency = REQUESTS_MAX,
                                            .prepare = call_prepare,
                                            .answered = on_answered,
-                                           .done = on_passed};
-    pass_start(&job->steps);
+                                           .done = on_fan_out_done};
+    fan_out_start(&job->steps);
 }
 
 // THE BROKERS
@@ -241,7 +241,7 @@ void kafka_job_start(struct kafka_server *server, struct broker_operator_call *c
     job->topic = kafka_job_argument(job, "topic");
     broker_steps_open(&job->steps, server->service, &job->arena, job_release);
     broker_steps_serve(&job->steps, call);
-    if (!kafka_asker_write(job->space, call->principal, &asker))
+    if (!kafka_requester_write(job->space, call->principal, &asker))
         return kafka_job_refuse(job, BROKER_MANAGE_FORBIDDEN, "The role is not UTF-8");
     job->asker = rt_arena_copy(&job->arena, rt_buf_bytes(&asker));
     rt_buf_fini(&asker);

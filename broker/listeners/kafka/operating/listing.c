@@ -26,10 +26,11 @@ static bool is_wanted(const struct listing *self, struct coord_group *group) {
     return memmem(group->name.data, group->name.size, self->search, strlen(self->search)) != NULL;
 }
 
-static void coordinator_list(struct broker_machine_call *visit, struct broker_machine *machine,
-                             void *state) {
+static void groups_list(struct broker_machine_call *visit, struct broker_machine *machine,
+                        void *state) {
     struct listing *self = rt_container_of(visit, struct listing, visit);
-    const struct coord_group_space *space = coord_machine_space(state, rt_bytes_of(self->space));
+    const struct coord_group_space *space =
+        coord_machine_namespace(state, rt_bytes_of(self->space));
     (void)machine;
     struct coord_group *group = space ? space->groups : NULL;
     for (; group && self->room; group = group->hh.next) {
@@ -103,7 +104,7 @@ static void listing_start(struct broker_operator_call *call, struct listing give
 }
 
 void kafka_listing_of_groups(struct kafka_server *server, struct broker_operator_call *call) {
-    listing_start(call, (struct listing){.visit.run = coordinator_list,
+    listing_start(call, (struct listing){.visit.run = groups_list,
                                          .machines = kafka_group_machines(server),
                                          .member = "groups"});
 }

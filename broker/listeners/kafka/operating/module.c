@@ -21,7 +21,8 @@ static const struct {
     {"GET/offsets", kafka_job_show_offsets},   {"GET/configs", kafka_job_show_configs},
 };
 
-static void call_run(struct broker_operator_door *door, struct broker_operator_call *call) {
+static void operation_dispatch(struct broker_operator_door *door,
+                               struct broker_operator_call *call) {
     struct kafka_server *server = rt_container_of(door, struct operating, door)->server;
     if (strcmp(call->operation, "GET/groups") == 0) return kafka_listing_of_groups(server, call);
     if (strcmp(call->operation, "GET/transactions") == 0)
@@ -34,10 +35,11 @@ static void call_run(struct broker_operator_door *door, struct broker_operator_c
 }
 
 static void module_open(struct kafka_server *server) {
-    kafka_questions_serve(server);
+    kafka_queries_serve(server);
     if (server->service != server->listener->service) return;
     struct operating *self = server->states[KAFKA_OPERATING] = RT_NEW(struct operating);
-    *self = (struct operating){.door = {.listener = "kafka", .run = call_run}, .server = server};
+    *self = (struct operating){.door = {.listener = "kafka", .run = operation_dispatch},
+                               .server = server};
     broker_operator_door_open(&self->door, server->service);
 }
 

@@ -16,7 +16,7 @@ void kafka_job_find_group(struct kafka_job *job, kafka_job_step *then);
 void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then);
 // These are about the group that was found.
 json_t *kafka_job_group(const struct kafka_job *job);  // as in group_json.h; NULL: it is absent
-bool kafka_job_group_shares(const struct kafka_job *job);
+bool kafka_job_is_share_group(const struct kafka_job *job);
 struct rt_bytes kafka_job_coordinator(const struct kafka_job *job);  // the full name of a partition
 json_t *kafka_job_committed_row(struct kafka_job *job, const json_t *like);  // or NULL
 

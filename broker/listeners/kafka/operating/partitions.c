@@ -23,8 +23,8 @@ void kafka_row_set(json_t *row, const char *member, int64_t number) {
 
 // LOCATING
 
-static void row_place(struct kafka_job *job, json_t *row, const struct kafka_topic *topic,
-                      struct rt_buf *owners) {
+static void row_add_with_owner(struct kafka_job *job, json_t *row, const struct kafka_topic *topic,
+                               struct rt_buf *owners) {
     int64_t partition = kafka_row_number(row, "partition");
     struct rt_bytes full = {0};
     struct kafka_topic holder = *topic;
@@ -48,11 +48,11 @@ static void on_topics(struct kafka_lookup *lookup) {
         uint32_t count = topic->presence == KAFKA_TOPIC_EXISTS ? topic->partitions : 1;
         is_undecided |= topic->presence == KAFKA_TOPIC_UNDECIDED;
         if (kafka_row_number(row, "partition") != KAFKA_ALL_PARTITIONS) {
-            row_place(job, json_incref(row), topic, &owners);
+            row_add_with_owner(job, json_incref(row), topic, &owners);
             continue;
         }
         for (uint32_t k = 0; k < count && k <= KAFKA_ROWS_MAX; k++)
-            row_place(job, kafka_row_new(kafka_row_topic(row), k), topic, &owners);
+            row_add_with_owner(job, kafka_row_new(kafka_row_topic(row), k), topic, &owners);
     }
     job->owners = rt_arena_alloc(&job->arena, owners.size + 1);
     if (owners.size) memcpy(job->owners, owners.data, owners.size);
@@ -87,8 +87,8 @@ void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then) {
 
 enum { NO_QUESTION = INT32_MIN };  // a timestamp that brokers refuse, for a row without a commit
 
-static void offset_prepare(struct kafka_job *job, size_t index, void *body,
-                           struct broker_remote_call *call, struct rt_arena *arena) {
+static void offset_request_build(struct kafka_job *job, size_t index, void *body,
+                                 struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_list_offsets_request *request = body;
     const json_t *row = json_array_get(job->rows, index);
     request->replica_id = -1;
@@ -102,7 +102,7 @@ static void offset_prepare(struct kafka_job *job, size_t index, void *body,
     call->topic = job->owners[index];
 }
 
-static int16_t offset_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t offset_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_list_offsets_response *answer = response;
     if (!answer->topics_count || !answer->topics->partitions_count)
         return PROTO_KAFKA_UNKNOWN_SERVER_ERROR;
@@ -114,8 +114,8 @@ static int16_t offset_take(struct kafka_job *job, size_t index, void *response) 
 
 void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
                             kafka_job_step *then) {
-    static const struct kafka_round round = {&proto_kafka_list_offsets_api, 7, offset_prepare,
-                                             offset_take};
+    static const struct kafka_round round = {&proto_kafka_list_offsets_api, 7, offset_request_build,
+                                             offset_response_read};
     job->member = member;
     job->timestamp = timestamp;
     kafka_job_ask(job, &round, json_array_size(job->rows), then);
@@ -125,7 +125,7 @@ void kafka_rows_ask_lags(struct kafka_job *job, kafka_job_step *then) {
     kafka_rows_ask_offsets(job, "lag", KAFKA_LAG_FROM, then);
 }
 
-void kafka_rows_sift(struct kafka_job *job) {
+void kafka_rows_filter(struct kafka_job *job) {
     json_t *kept = json_array();
     for (size_t i = 0; i < json_array_size(job->rows); i++) {
         json_t *row = json_array_get(job->rows, i);

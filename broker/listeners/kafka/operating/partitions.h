@@ -25,6 +25,6 @@ void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t t
 void kafka_rows_ask_lags(struct kafka_job *job, kafka_job_step *then);
 // Call this after a round that tolerates errors. Removes the rows that are forbidden or do not
 // exist, and sets `error` of those that have failed otherwise. The rows are then no longer located.
-void kafka_rows_sift(struct kafka_job *job);
+void kafka_rows_filter(struct kafka_job *job);
 
 #endif

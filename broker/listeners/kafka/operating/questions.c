@@ -23,8 +23,8 @@ static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
 
 // KAFKA'S REQUESTS
 
-bool kafka_asker_write(const char *space, const struct broker_principal *principal,
-                       struct rt_buf *out) {
+bool kafka_requester_write(const char *space, const struct broker_principal *principal,
+                           struct rt_buf *out) {
     char host[RT_IP_TEXT_SIZE] = "";
     if (broker_host_is_known(&principal->lists.host)) rt_ip_print(&principal->lists.host, host);
     json_t *asker = json_pack("[s, s?, s?, s?, s?, s]", space, principal->role, principal->proxy,
@@ -59,7 +59,7 @@ static void on_response(void *context, struct rt_bytes response) {
     broker_remote_answer(context, response.size ? NULL : &unanswered, response);
 }
 
-static void request_run(struct broker_remote_request *request) {
+static void request_serve(struct broker_remote_request *request) {
     struct kafka_server *server = request->context;
     const struct rt_bytes bytes = request->bytes;
     const uint8_t *end = bytes.size ? memchr(bytes.data, '\n', bytes.size) : NULL;
@@ -90,13 +90,13 @@ static void request_run(struct broker_remote_request *request) {
 
 // ONE GROUP, at its coordinator
 
-static void group_show(struct broker_remote_request *request) {
+static void group_query_serve(struct broker_remote_request *request) {
     struct rt_bytes space_name, name;
     struct rt_buf text = {0};
     size_t room = GROUP_ITEMS_MAX;
     if (!coord_group_key_split(request->key, &space_name, &name))
         return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
-    const struct coord_group_space *space = coord_machine_space(request->state, space_name);
+    const struct coord_group_space *space = coord_machine_namespace(request->state, space_name);
     struct coord_group *group = NULL;
     if (space) HASH_FIND(hh, space->groups, request->key.data, request->key.size, group);
     json_t *shown = group && coord_group_exists(group) && !coord_group_is_former(group)
@@ -113,11 +113,12 @@ static void group_show(struct broker_remote_request *request) {
     rt_buf_fini(&text);
 }
 
-void kafka_questions_serve(struct kafka_server *server) {
+void kafka_queries_serve(struct kafka_server *server) {
     const struct broker_remote_handler handlers[] = {
-        {KAFKA_ASK_OWNER, .run = request_run, .context = server},
-        {KAFKA_ASK_BROKER, .run = request_run, .context = server, .is_of_broker = true},
-        {KAFKA_ASK_GROUP, kafka_group_machines(server), .run = group_show, .context = server}};
+        {KAFKA_ASK_OWNER, .run = request_serve, .context = server},
+        {KAFKA_ASK_BROKER, .run = request_serve, .context = server, .is_of_broker = true},
+        {KAFKA_ASK_GROUP, kafka_group_machines(server), .run = group_query_serve,
+         .context = server}};
     for (size_t i = 0; i < sizeof(handlers) / sizeof(handlers[0]); i++)
         broker_remote_handler_add(server->service, &handlers[i]);
 }

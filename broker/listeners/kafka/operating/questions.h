@@ -5,7 +5,7 @@
 #include "broker/listeners/kafka/core/conn.h"
 
 // These handlers run one of Kafka's requests with a user's rights. The payload is a line from
-// kafka_asker_write(), then the frame with its length prefix. The reply is a frame without that
+// kafka_requester_write(), then the frame with its length prefix. The reply is a frame without that
 // prefix.
 #define KAFKA_ASK_OWNER "kafka.ask-owner"
 #define KAFKA_ASK_BROKER "kafka.ask-broker"
@@ -15,8 +15,8 @@
 #define KAFKA_ASK_GROUP "kafka.ask-group"
 
 // Returns false if a role is not UTF-8.
-bool kafka_asker_write(const char *space, const struct broker_principal *principal,
-                       struct rt_buf *out);
-void kafka_questions_serve(struct kafka_server *server);
+bool kafka_requester_write(const char *space, const struct broker_principal *principal,
+                           struct rt_buf *out);
+void kafka_queries_serve(struct kafka_server *server);
 
 #endif

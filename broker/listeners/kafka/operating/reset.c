@@ -19,8 +19,8 @@ struct reset {
 
 // COMMITTING. The coordinator refuses the commit if a member has joined meanwhile.
 
-static void commit_prepare(struct kafka_job *job, size_t index, void *body,
-                           struct broker_remote_call *call, struct rt_arena *arena) {
+static void commit_request_build(struct kafka_job *job, size_t index, void *body,
+                                 struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_offset_commit_request *request = body;
     (void)index;
     request->group_id = rt_bytes_of(job->group);
@@ -42,7 +42,7 @@ static void commit_prepare(struct kafka_job *job, size_t index, void *body,
 
 static const char changed_in_part[] = ". Other partitions have their new offsets";
 
-static int16_t commit_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t commit_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_offset_commit_response *answer = response;
     int16_t error = 0;
     (void)index;
@@ -55,8 +55,8 @@ static int16_t commit_take(struct kafka_job *job, size_t index, void *response) 
     return error;
 }
 
-static void alteration_prepare(struct kafka_job *job, size_t index, void *body,
-                               struct broker_remote_call *call, struct rt_arena *arena) {
+static void alteration_request_build(struct kafka_job *job, size_t index, void *body,
+                                     struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_alter_share_group_offsets_request *request = body;
     struct proto_kafka_alter_share_group_offsets_request_topic *topic = NULL;
     size_t count = json_array_size(job->rows);
@@ -79,7 +79,7 @@ static void alteration_prepare(struct kafka_job *job, size_t index, void *body,
     call->topic = kafka_job_coordinator(job);
 }
 
-static int16_t alteration_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t alteration_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_alter_share_group_offsets_response *answer = response;
     int16_t error = answer->error_code;
     (void)index;
@@ -111,10 +111,11 @@ static int64_t new_offset_of(const struct reset *reset, const json_t *row) {
 }
 
 static void offsets_choose(struct kafka_job *job) {
-    static const struct kafka_round commit = {&proto_kafka_offset_commit_api, 8, commit_prepare,
-                                              commit_take},
+    static const struct kafka_round commit = {&proto_kafka_offset_commit_api, 8,
+                                              commit_request_build, commit_response_read},
                                     alteration = {&proto_kafka_alter_share_group_offsets_api, 0,
-                                                  alteration_prepare, alteration_take};
+                                                  alteration_request_build,
+                                                  alteration_response_read};
     const struct reset *reset = job->state;
     for (size_t i = 0; i < json_array_size(job->rows); i++) {
         json_t *row = json_array_get(job->rows, i);
@@ -131,22 +132,22 @@ static void offsets_choose(struct kafka_job *job) {
     json_object_set_new(job->answer, "dryRun", json_boolean(reset->is_dry_run));
     json_object_set(job->answer, "partitions", job->rows);
     if (reset->is_dry_run) return kafka_job_answer(job);
-    kafka_job_ask(job, kafka_job_group_shares(job) ? &alteration : &commit, 1, kafka_job_answer);
+    kafka_job_ask(job, kafka_job_is_share_group(job) ? &alteration : &commit, 1, kafka_job_answer);
 }
 
 // The end is read first, so that a record which arrives meanwhile is not skipped.
-static void times_ask(struct kafka_job *job) {
+static void time_offsets_query(struct kafka_job *job) {
     const struct reset *reset = job->state;
     if (reset->target != TO_TIME) return offsets_choose(job);
     kafka_rows_ask_offsets(job, "newOffset", reset->value, offsets_choose);
 }
 
-static void ends_ask(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, times_ask);
+static void end_offsets_query(struct kafka_job *job) {
+    kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, time_offsets_query);
 }
 
-static void starts_ask(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "startOffset", KAFKA_AT_START, ends_ask);
+static void start_offsets_query(struct kafka_job *job) {
+    kafka_rows_ask_offsets(job, "startOffset", KAFKA_AT_START, end_offsets_query);
 }
 
 static void group_check(struct kafka_job *job) {
@@ -160,8 +161,8 @@ static void group_check(struct kafka_job *job) {
     }
     // A shift needs a committed offset, so it applies only to the partitions that have one.
     if (json_array_size(job->rows) && !job->topic && reset->target != BY_SHIFT)
-        return kafka_job_locate_group(job, starts_ask);
-    if (json_array_size(job->rows)) return kafka_rows_locate(job, starts_ask);
+        return kafka_job_locate_group(job, start_offsets_query);
+    if (json_array_size(job->rows)) return kafka_rows_locate(job, start_offsets_query);
     if (!group) return kafka_job_fail(job, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
     kafka_job_refuse(job, BROKER_MANAGE_INVALID, "The group has no offsets. Name a topic");
 }

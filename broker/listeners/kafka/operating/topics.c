@@ -13,24 +13,24 @@ static void offsets_answer(struct kafka_job *job) {
     kafka_job_answer(job);
 }
 
-static void ends_ask(struct kafka_job *job) {
+static void end_offsets_query(struct kafka_job *job) {
     kafka_rows_ask_offsets(job, "endOffset", KAFKA_AT_END, offsets_answer);
 }
 
-static void starts_ask(struct kafka_job *job) {
-    kafka_rows_ask_offsets(job, "startOffset", KAFKA_AT_START, ends_ask);
+static void start_offsets_query(struct kafka_job *job) {
+    kafka_rows_ask_offsets(job, "startOffset", KAFKA_AT_START, end_offsets_query);
 }
 
 void kafka_job_show_offsets(struct kafka_job *job) {
     if (!job->topic) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, "topic is missing");
     json_array_append_new(job->rows, kafka_row_new(rt_bytes_of(job->topic), KAFKA_ALL_PARTITIONS));
-    kafka_rows_locate(job, starts_ask);
+    kafka_rows_locate(job, start_offsets_query);
 }
 
 // CONFIGS
 
-static void configs_prepare(struct kafka_job *job, size_t index, void *body,
-                            struct broker_remote_call *call, struct rt_arena *arena) {
+static void configs_request_build(struct kafka_job *job, size_t index, void *body,
+                                  struct broker_remote_call *call, struct rt_arena *arena) {
     struct proto_kafka_describe_configs_request *request = body;
     (void)index;
     (void)call;  // Each broker knows them.
@@ -45,7 +45,7 @@ static const char *source_name(int8_t source) {
     return source == KAFKA_CONFIG_DEFAULT ? "default" : "broker";
 }
 
-static int16_t configs_take(struct kafka_job *job, size_t index, void *response) {
+static int16_t configs_response_read(struct kafka_job *job, size_t index, void *response) {
     const struct proto_kafka_describe_configs_response *answer = response;
     (void)index;
     if (!answer->results_count) return PROTO_KAFKA_UNKNOWN_SERVER_ERROR;
@@ -62,8 +62,8 @@ static int16_t configs_take(struct kafka_job *job, size_t index, void *response)
 }
 
 void kafka_job_show_configs(struct kafka_job *job) {
-    static const struct kafka_round round = {&proto_kafka_describe_configs_api, 4, configs_prepare,
-                                             configs_take};
+    static const struct kafka_round round = {&proto_kafka_describe_configs_api, 4,
+                                             configs_request_build, configs_response_read};
     if (!job->topic) return kafka_job_refuse(job, BROKER_MANAGE_MALFORMED, "topic is missing");
     kafka_job_ask(job, &round, 1, kafka_job_answer);
 }

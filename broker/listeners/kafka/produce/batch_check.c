@@ -11,7 +11,7 @@ static bool needs_other_codec(const struct kafka_batch_check *check) {
            check->codec != (check->head.attributes & PROTO_KAFKA_BATCH_COMPRESSION);
 }
 
-static void check_run(struct kafka_batch_check *check, struct broker_form_scratch *scratch) {
+static void batch_validate(struct kafka_batch_check *check, struct broker_form_scratch *scratch) {
     check->verdict = broker_batch_check(scratch, check->sent, &check->rules, &check->head);
     if (check->verdict.error || !needs_other_codec(check)) return;
     size_t size_max = check->head.records.size + check->growth_max;
@@ -36,29 +36,30 @@ static bool needs_higher_limit(const struct kafka_batch_check *check) {
 
 // ON A THREAD
 
-static void limit_raise(struct kafka_batch_check *check);
+static void plain_limit_raise(struct kafka_batch_check *check);
 
-static void work_run(struct rt_work *work) {
+static void check_on_worker(struct rt_work *work) {
     struct kafka_batch_check *check = rt_container_of(work, struct kafka_batch_check, work);
-    check_run(check, check->own_scratch);
+    batch_validate(check, check->own_scratch);
 }
 
-static void on_worked(struct rt_work *work);
+static void on_check_done(struct rt_work *work);
 
 // Runs the first check on the loop's own extra thread, since the machine's workers also serve a
 // standalone's disks.
-static void first_submit(struct kafka_server *server) {
+static void first_check_submit(struct kafka_server *server) {
     struct kafka_batch_check *first =
         rt_container_of(server->batch_checks.next, struct kafka_batch_check, link);
-    rt_work_submit_detached(&first->work, server->loop, work_run, on_worked, "kafka.batch_check");
+    rt_work_submit_detached(&first->work, server->loop, check_on_worker, on_check_done,
+                            "kafka.batch_check");
 }
 
-static void on_worked(struct rt_work *work) {
+static void on_check_done(struct rt_work *work) {
     struct kafka_batch_check *check = rt_container_of(work, struct kafka_batch_check, work);
     struct kafka_server *server = check->request->server;
     rt_list_remove(&check->link);
-    if (!rt_list_is_empty(&server->batch_checks)) first_submit(server);
-    if (needs_higher_limit(check)) return limit_raise(check);
+    if (!rt_list_is_empty(&server->batch_checks)) first_check_submit(server);
+    if (needs_higher_limit(check)) return plain_limit_raise(check);
     check->request->state = check->request_state;
     kafka_request_yield(check->request, check->done);
 }
@@ -66,10 +67,10 @@ static void on_worked(struct rt_work *work) {
 static void work_submit(struct kafka_request *request) {
     struct kafka_batch_check *check = request->state;
     rt_list_push_back(&request->server->batch_checks, &check->link);
-    if (request->server->batch_checks.next == &check->link) first_submit(request->server);
+    if (request->server->batch_checks.next == &check->link) first_check_submit(request->server);
 }
 
-static void limit_raise(struct kafka_batch_check *check) {
+static void plain_limit_raise(struct kafka_batch_check *check) {
     size_t limit = check->rules.plain_max * LIMIT_FACTOR;
     check->rules.plain_max = limit < plain_max_of(check) ? limit : plain_max_of(check);
     broker_form_scratch_fini(check->own_scratch);
@@ -85,16 +86,16 @@ bool kafka_batch_check_start(struct kafka_batch_check *check) {
     size_t loop_max = check->sent.size > LOOP_BYTES_MAX ? check->sent.size : LOOP_BYTES_MAX;
     check->is_recompressed = false;
     check->rules.plain_max = check->codec >= 0 ? LOOP_RECOMPRESSED_BYTES_MAX : loop_max;
-    check_run(check, scratch);
+    batch_validate(check, scratch);
     if (check->codec >= 0 && needs_higher_limit(check) && !needs_other_codec(check)) {
         check->rules.plain_max = loop_max;
-        check_run(check, scratch);
+        batch_validate(check, scratch);
     }
     if (!needs_higher_limit(check)) return true;
     check->own_scratch = RT_NEW(struct broker_form_scratch);
     check->request_state = request->state;
     request->state = check;
-    limit_raise(check);
+    plain_limit_raise(check);
     return false;
 }
 
@@ -103,5 +104,5 @@ void kafka_batch_check_end(struct kafka_batch_check *check) {
     broker_form_scratch_fini(check->own_scratch);
     rt_free(check->own_scratch);
     check->own_scratch = NULL;
-    kafka_request_settle(check->request);
+    kafka_request_charge_memory(check->request);
 }

@@ -101,7 +101,7 @@ static void production_end(struct production *self) {
 
 // SHIPMENTS
 
-static void shipment_returned(struct rt_task *task) {
+static void on_packet_returned(struct rt_task *task) {
     const struct shipment *shipment = rt_container_of(task, struct shipment, task);
     struct production *self = shipment->production;
     if (shipment->packet.throttled_until_ns > self->throttled_until_ns)
@@ -109,8 +109,8 @@ static void shipment_returned(struct rt_task *task) {
     if (!--self->shipments_away) production_end(self);
 }
 
-static void shipment_send(struct shipment *shipment, struct rt_loop *loop,
-                          void (*run)(struct rt_task *task)) {
+static void packet_post(struct shipment *shipment, struct rt_loop *loop,
+                        void (*run)(struct rt_task *task)) {
     rt_task_init(&shipment->task, run, "kafka.produce");
     if (rt_loop_is_current(loop)) return run(&shipment->task);
     rt_post(loop, &shipment->task);
@@ -119,14 +119,14 @@ static void shipment_send(struct shipment *shipment, struct rt_loop *loop,
 // This and the next function run on the loop of the partitions.
 static void on_written(struct kafka_packet *packet) {
     struct shipment *shipment = rt_container_of(packet, struct shipment, packet);
-    shipment_send(shipment, shipment->production->request->server->loop, shipment_returned);
+    packet_post(shipment, shipment->production->request->server->loop, on_packet_returned);
 }
 
-static void shipment_arrived(struct rt_task *task) {
+static void on_packet_arrived(struct rt_task *task) {
     kafka_packet_write(&rt_container_of(task, struct shipment, task)->packet);
 }
 
-static struct kafka_packet *packet_for(struct production *self, unsigned loop) {
+static struct kafka_packet *packet_ensure(struct production *self, unsigned loop) {
     struct rt_arena *arena = &self->request->arena;
     const struct broker_role_lists *lists = &self->request->conn->principal.lists;
     if (self->shipments[loop]) return &self->shipments[loop]->packet;
@@ -144,7 +144,7 @@ static struct kafka_packet *packet_for(struct production *self, unsigned loop) {
 
 static void targets_find(struct kafka_request *request);
 
-static void shipments_send(struct production *self) {
+static void packets_send(struct production *self) {
     const struct kafka_server *server = self->request->server;
     struct rt_list *requests = &self->routes->requests;
     assert(requests->next == &self->link);
@@ -156,7 +156,7 @@ static void shipments_send(struct production *self) {
     kafka_request_release_frame(self->request);
     for (unsigned i = 0; i < server->service->count; i++) {
         if (self->shipments[i])
-            shipment_send(self->shipments[i], server->all[i].loop, shipment_arrived);
+            packet_post(self->shipments[i], server->all[i].loop, on_packet_arrived);
     }
 }
 
@@ -183,8 +183,8 @@ static struct broker_batch_rules rules_of(const struct kafka_request *request,
 
 // Names all bad records or none, since clients tell the application that the unnamed ones were
 // good.
-static void bad_records_name(struct production *self, const struct broker_batch_verdict *verdict,
-                             struct proto_kafka_produce_response_partition *answer) {
+static void bad_records_report(struct production *self, const struct broker_batch_verdict *verdict,
+                               struct proto_kafka_produce_response_partition *answer) {
     size_t count = verdict->record_count;
     if (!count || count > BAD_RECORDS_MAX - self->bad_records) return;
     self->bad_records += count;
@@ -202,7 +202,7 @@ static struct kafka_outcome check_outcome(struct production *self, struct kafka_
     const struct kafka_server *server = self->request->server;
     const struct broker_batch_verdict verdict = self->check.verdict;
     batch->head = self->check.head;
-    bad_records_name(self, &verdict, batch->answer);
+    bad_records_report(self, &verdict, batch->answer);
     if (verdict.error || !(batch->head.attributes & PROTO_KAFKA_BATCH_TRANSACTIONAL))
         return (struct kafka_outcome){(enum proto_kafka_error)verdict.error, verdict.message};
     if (!self->body->transactional_id.data)
@@ -257,12 +257,13 @@ static void batch_route(struct production *self, int16_t error) {
     struct kafka_route *route =
         has_route ? kafka_route_get(self->routes, topic, batch->answer->index) : NULL;
     if (!outcome.error && !route) outcome = kafka_outcome_of_reason(BROKER_REASON_NOT_READY);
-    batch->sequenced = sequenced_of(&batch->head, route && kafka_route_note(route, &batch->head));
+    batch->sequenced =
+        sequenced_of(&batch->head, route && kafka_route_track_sequence(route, &batch->head));
     kafka_outcome_answer(outcome, batch->answer);
     if (!outcome.error) {
         unsigned loop;
         batch->writer = kafka_route_writer(self->routes, route, topic, &loop);
-        batch->packet = packet_for(self, loop);
+        batch->packet = packet_ensure(self, loop);
         batch->packet->count++;
         if (self->body->acks < 0) batch->acks_min = (size_t)topic->configs.replicas_in_sync;
         records_hold(self, batch);
@@ -279,7 +280,7 @@ static void on_checked(struct kafka_request *request) {
 }
 
 // Returns false if the request goes on in a later turn.
-static bool batch_take(struct production *self) {
+static bool next_batch_check(struct production *self) {
     const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
     int32_t index = self->body->topic_data[self->topic].partition_data[self->partition].index;
     int16_t error = kafka_targets_partition(&self->targets, self->topic, index, NULL);
@@ -310,11 +311,11 @@ static void batches_route(struct kafka_request *request) {
             self->targets.errors[self->topic] = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
         while (self->partition < self->body->topic_data[self->topic].partition_data_count) {
             if (should_yield(self, taken++)) return kafka_request_yield(request, batches_route);
-            if (!batch_take(self)) return;
+            if (!next_batch_check(self)) return;
         }
     }
     broker_form_scratch_trim(server->states[KAFKA_PRODUCE]);
-    shipments_send(self);
+    packets_send(self);
 }
 
 // Accounts for the time of routing: after a lookup the request runs outside its connection's turn,

@@ -131,7 +131,7 @@ struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct ka
     return route;
 }
 
-bool kafka_route_note(struct kafka_route *route, const struct proto_kafka_batch *batch) {
+bool kafka_route_track_sequence(struct kafka_route *route, const struct proto_kafka_batch *batch) {
     if (batch->producer_id < 0) return false;
     bool is_sequel = batch->producer_id == route->producer_id &&
                      batch->producer_epoch == route->epoch &&

@@ -31,7 +31,7 @@ struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct ka
                                     int32_t partition);
 // Records the producer id, epoch and sequence of a batch, whatever its outcome. Returns whether it
 // directly follows the previous batch.
-bool kafka_route_note(struct kafka_route *route, const struct proto_kafka_batch *batch);
+bool kafka_route_track_sequence(struct kafka_route *route, const struct proto_kafka_batch *batch);
 // Returns the writer of a partition that exists, and the index of its loop.
 struct kafka_writer *kafka_route_writer(struct kafka_routes *routes, struct kafka_route *route,
                                         const struct kafka_topic *topic, unsigned *loop);

@@ -110,7 +110,7 @@ static void sender_drop(struct kafka_sender *sender) {
     sender->principal = NULL;
 }
 
-static void writer_leave(struct kafka_writer *self, enum broker_reason reason) {
+static void writer_detach(struct kafka_writer *self, enum broker_reason reason) {
     if (self->txn) kafka_txn_check_abandon(&self->txn->check);
     rt_free(self->txn);
     self->txn = NULL;
@@ -145,12 +145,12 @@ static void on_refused(void *context, const struct broker_refusal *refusal) {
         if (strcmp(kept, refusal->why) == 0) outcome.message = kept;
         batch_end(batch, outcome);
     }
-    writer_leave(self, refusal->reason);
+    writer_detach(self, refusal->reason);
 }
 
 static void on_closed(void *context, const struct service_closure *closure) {
     bool has_moved = closure->cause == SERVICE_CLOSED_MIGRATED;
-    writer_leave(context, has_moved ? BROKER_REASON_TERMINATED : BROKER_REASON_NOT_READY);
+    writer_detach(context, has_moved ? BROKER_REASON_TERMINATED : BROKER_REASON_NOT_READY);
 }
 
 static void on_released(void *context) {
@@ -193,8 +193,8 @@ static void writer_attach(struct kafka_writer *self) {
 
 // PUBLISHING
 
-static struct rt_slice entry_make(const struct kafka_writer *self,
-                                  const struct kafka_batch *batch) {
+static struct rt_slice entry_build(const struct kafka_writer *self,
+                                   const struct kafka_batch *batch) {
     const struct kafka_server *server = self->sender->server;
     struct broker_form_scratch *scratch = server->states[KAFKA_PRODUCE];
     struct rt_slab_pool *pool = rt_loop_slabs(server->loop);
@@ -220,7 +220,7 @@ static void batch_publish(struct kafka_writer *self, struct kafka_batch *batch) 
                                     "The topic has fewer usable bookies than min.insync.replicas"});
     batch->sequenced.acks_min = (unsigned)batch->acks_min;
     if (batch->sequenced.has_txn) batch->sequenced.txn = self->txn->check.txn;
-    struct service_publish publish = {.entry = entry_make(self, batch),
+    struct service_publish publish = {.entry = entry_build(self, batch),
                                       .sequenced =
                                           batch->head.producer_id >= 0 ? &batch->sequenced : NULL};
     rt_slice_drop(&batch->frame);
@@ -256,7 +256,7 @@ static void on_txn_checked(struct kafka_txn_check *check, enum kafka_txn_verdict
     queue_advance(self);
 }
 
-static void txn_ask(struct kafka_writer *self, const struct kafka_batch *batch) {
+static void txn_check_start(struct kafka_writer *self, const struct kafka_batch *batch) {
     if (!self->txn) self->txn = RT_NEW(struct writer_txn);
     if (self->txn->is_asking) return;
     const struct broker_principal *principal = self->sender->principal;
@@ -281,7 +281,8 @@ static void queue_advance(struct kafka_writer *self) {
     if (self->state == WRITER_DETACHED && !rt_list_is_empty(&self->queue)) writer_attach(self);
     while (self->state == WRITER_READY && !rt_list_is_empty(&self->queue)) {
         struct kafka_batch *batch = batch_of(self->queue.next);
-        if (batch->sequenced.has_txn && !is_txn_known(self, batch)) return txn_ask(self, batch);
+        if (batch->sequenced.has_txn && !is_txn_known(self, batch))
+            return txn_check_start(self, batch);
         rt_list_remove(&batch->link);
         batch_publish(self, batch);
     }
@@ -320,7 +321,7 @@ static void retirement_begin(struct rt_task *task) {
     struct kafka_writer *self = rt_container_of(task, struct kafka_writer, retirement);
     self->is_retired = true;
     rt_task_init(task, retirement_end, "kafka.writer_retired");
-    writer_leave(self, BROKER_REASON_NOT_READY);
+    writer_detach(self, BROKER_REASON_NOT_READY);
     if (self->state == WRITER_DETACHED) rt_post(self->conn->server->loop, task);
 }
 

@@ -50,7 +50,7 @@ static struct broker_rate_limit limit_of(int64_t bytes) {
     return (struct broker_rate_limit){.bytes = bytes, .period_s = 1};
 }
 
-static struct bucket *bucket_get(struct limits *self, const struct bucket_id *id) {
+static struct bucket *bucket_ensure(struct limits *self, const struct bucket_id *id) {
     struct bucket *bucket;
     HASH_FIND(hh, self->buckets, id, sizeof(*id), bucket);
     if (bucket) return bucket;
@@ -61,7 +61,7 @@ static struct bucket *bucket_get(struct limits *self, const struct bucket_id *id
     return bucket;
 }
 
-static void bucket_take(struct bucket *bucket, int64_t rate, uint64_t now_ns, uint64_t bytes) {
+static void bucket_charge(struct bucket *bucket, int64_t rate, uint64_t now_ns, uint64_t bytes) {
     const struct broker_rate_limit limit = limit_of(rate);
     broker_rate_take(&bucket->rate, &limit, now_ns, 0, bytes);
     if (bucket->rate.bytes_ns > now_ns + DEBT_NS_MAX) bucket->rate.bytes_ns = now_ns + DEBT_NS_MAX;
@@ -91,12 +91,12 @@ struct report {
     struct rt_buf usages;
 };
 
-static void report_pass(struct report *report) {
+static void report_forward(struct report *report) {
     report->at = (report->at + 1) % report->home->service->count;
     rt_post(report->home->all[report->at].loop, &report->task);
 }
 
-static void report_arrive(struct rt_task *task) {
+static void on_report_arrived(struct rt_task *task) {
     struct report *report = rt_container_of(task, struct report, task);
     struct kafka_server *server = &report->home->all[report->at];
     struct limits *self = server->states[KAFKA_QUOTAS];
@@ -107,14 +107,14 @@ static void report_arrive(struct rt_task *task) {
         return broker_service_unref(server->service);
     }
     for (size_t i = 0; self && !self->is_closed && i < report->usages.size / sizeof(*usages); i++) {
-        struct bucket *bucket = bucket_get(self, &usages[i].id);
+        struct bucket *bucket = bucket_ensure(self, &usages[i].id);
         if (!bucket->unreported.limit) bucket->unreported.limit = usages[i].limit;
-        bucket_take(bucket, usages[i].limit, rt_loop_now(server->loop), usages[i].bytes);
+        bucket_charge(bucket, usages[i].limit, rt_loop_now(server->loop), usages[i].bytes);
     }
-    report_pass(report);
+    report_forward(report);
 }
 
-static void usages_take(struct limits *self, struct rt_buf *usages) {
+static void unreported_drain(struct limits *self, struct rt_buf *usages) {
     for (struct bucket *bucket; (bucket = self->unreported);) {
         self->unreported = bucket->next_unreported;
         if (usages) rt_buf_append(usages, RT_BYTES(&bucket->unreported, sizeof(struct usage)));
@@ -127,10 +127,10 @@ static void on_report(struct rt_timer *timer) {
     struct report *report = RT_NEW(struct report);
     report->home = self->server;
     report->at = self->server->service->index;
-    usages_take(self, &report->usages);
-    rt_task_init(&report->task, report_arrive, "kafka.quotas");
+    unreported_drain(self, &report->usages);
+    rt_task_init(&report->task, on_report_arrived, "kafka.quotas");
     broker_service_ref(self->server->service);
-    report_pass(report);
+    report_forward(report);
 }
 
 // CLIENTS
@@ -152,7 +152,7 @@ static struct bucket *bucket_choose(struct limits *self, const struct kafka_requ
     rt_buf_print(&text, "\n%s %d", request->conn->space, (int)rate);
     rt_sha256_of(rt_buf_bytes(&text), id.digest);
     rt_buf_fini(&text);
-    struct bucket *bucket = bucket_get(self, &id);
+    struct bucket *bucket = bucket_ensure(self, &id);
     const struct broker_rate_limit former = limit_of(bucket->unreported.limit);
     broker_rate_adapt(&bucket->rate, &former, &limit, rt_loop_now(self->server->loop));
     bucket->unreported.limit = limit.bytes;
@@ -198,7 +198,7 @@ uint64_t kafka_quota_charge(struct kafka_request *request, enum kafka_quota_rate
     if (!bucket) return 0;
     const struct broker_rate_limit limit = limit_of(bucket->unreported.limit);
     const uint64_t now_ns = rt_loop_now(request->server->loop);
-    bucket_take(bucket, limit.bytes, now_ns, bytes);
+    bucket_charge(bucket, limit.bytes, now_ns, bytes);
     if (bytes && request->server->service->count > 1) {
         if (!self->unreported) rt_timer_after(&self->report, REPORT_MS * RT_NS_PER_MS);
         if (!bucket->unreported.bytes) {
@@ -243,7 +243,7 @@ void kafka_quota_limits_close(struct kafka_server *server) {
     self->is_closed = true;
     rt_timer_cancel(&self->report);
     rt_timer_cancel(&self->sweep);
-    usages_take(self, NULL);
+    unreported_drain(self, NULL);
 }
 
 void kafka_quota_limits_destroy(struct kafka_server *server) {

@@ -47,8 +47,8 @@ static int16_t filter_check(const struct proto_kafka_describe_client_quotas_requ
     return seen > 1U << KAFKA_QUOTA_PARTS ? PROTO_KAFKA_INVALID_REQUEST : PROTO_KAFKA_NONE;
 }
 
-static bool filter_takes(const struct proto_kafka_describe_client_quotas_request *filter,
-                         const struct kafka_quota_entity *entity) {
+static bool filter_matches(const struct proto_kafka_describe_client_quotas_request *filter,
+                           const struct kafka_quota_entity *entity) {
     size_t present = 0;
     for (size_t i = 0; i < filter->components_count; i++) {
         const struct proto_kafka_describe_client_quotas_request_component *at =
@@ -95,13 +95,13 @@ static int16_t entries_describe(struct kafka_request *request) {
                                    BROKER_TABLE_QUOTAS, rt_bytes_of(request->conn->space), &table);
     if (err) return PROTO_KAFKA_REQUEST_TIMED_OUT;
     const size_t count = broker_table_count(table);
-    const int16_t error = kafka_request_grow(request, count * DESCRIPTION_BYTES);
+    const int16_t error = kafka_request_grow_memory(request, count * DESCRIPTION_BYTES);
     if (error) return error;
     response->entries =
         PROTO_KAFKA_NEW(&request->arena, describe_client_quotas_response_entry, count);
     while (!(err = broker_table_next(table, entry ? entry->key : RT_BYTES_LITERAL(""), &entry))) {
         const struct kafka_quota_entity entity = kafka_quota_key_read(entry->key);
-        if (filter_takes(request->body, &entity))
+        if (filter_matches(request->body, &entity))
             entry_describe(&request->arena, entry, &response->entries[response->entries_count++]);
     }
     if (err == RT_ENOTFOUND) return PROTO_KAFKA_NONE;

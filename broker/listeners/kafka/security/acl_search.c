@@ -12,13 +12,13 @@ enum {
 };
 
 // Returns false if the request has no memory for more.
-static bool acl_offer(struct kafka_request *request, struct kafka_acl acl, json_t *grant) {
+static bool acl_add_if_match(struct kafka_request *request, struct kafka_acl acl, json_t *grant) {
     struct kafka_acl_search *self = request->state;
     struct rt_arena *arena = &request->arena;
     for (size_t i = 0; i < self->filter_count; i++) {
         if (!kafka_acl_matches(&acl, &self->filters[i])) continue;
         size_t count = self->found.size / sizeof(struct kafka_acl_match);
-        if (kafka_request_grow(request, (count + 1) * MATCH_BYTES)) return false;
+        if (kafka_request_grow_memory(request, (count + 1) * MATCH_BYTES)) return false;
         acl.name = rt_arena_copy(arena, acl.name);
         acl.principal = rt_arena_copy(arena, acl.principal);
         acl.host = rt_arena_copy(arena, acl.host);
@@ -80,7 +80,8 @@ static void rules_search(struct kafka_request *request) {
         const struct broker_rules *rules = entry->value;
         const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
         for (size_t i = 0; i < acls->count; i++) {
-            if (!acl_offer(request, kafka_acl_of_rule(entry->key, &acls->items[i].acl), NULL))
+            if (!acl_add_if_match(request, kafka_acl_of_rule(entry->key, &acls->items[i].acl),
+                                  NULL))
                 return search_fail(request, too_many);
         }
         after = entry->key;
@@ -96,7 +97,8 @@ static void grants_search(struct kafka_request *request) {
         struct kafka_acl acl;
         json_t *grant = json_array_get(self->grants, self->next_grant++);
         if (!grant) return rules_search(request);
-        if (kafka_acl_of_grant(grant, &request->arena, &acl) && !acl_offer(request, acl, grant))
+        if (kafka_acl_of_grant(grant, &request->arena, &acl) &&
+            !acl_add_if_match(request, acl, grant))
             return search_fail(request, too_many);
     }
     kafka_request_yield(request, grants_search);
@@ -109,7 +111,8 @@ static void on_grants(struct kafka_request *request, const struct kafka_security
     grants_search(request);
 }
 
-static void on_current(struct kafka_request *request, const struct kafka_security_result *result) {
+static void on_rules_current(struct kafka_request *request,
+                             const struct kafka_security_result *result) {
     const struct kafka_acl_search *self = request->state;
     if (result->error) return self->done(request, result);
     kafka_security_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_grants);
@@ -117,7 +120,7 @@ static void on_current(struct kafka_request *request, const struct kafka_securit
 
 // Starts with an empty edit, after which this broker has the rules made earlier at other brokers.
 void kafka_acl_search_start(struct kafka_request *request) {
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, json_array(), on_current);
+    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, json_array(), on_rules_current);
 }
 
 void kafka_acl_search_fini(struct kafka_acl_search *search) {

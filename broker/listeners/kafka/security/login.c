@@ -117,7 +117,7 @@ static void login_accept(struct login *login, struct rt_bytes message) {
 }
 
 // Returns false after refusing the login. A second login cannot change the namespace.
-static bool namespace_enter(struct login *login) {
+static bool namespace_select(struct login *login) {
     struct kafka_conn *conn = login->conn;
     struct rt_bytes space = login->space;
     if (!space.size || rt_bytes_equal(space, rt_bytes_of(conn->space))) return true;
@@ -140,7 +140,7 @@ static void name_split(struct login *login, struct rt_bytes name) {
 
 // PASSWORDS AND TOKENS
 
-static void on_secret_hurried(struct kafka_request *request) {
+static void on_secret_check_aborted(struct kafka_request *request) {
     broker_principal_stop(&request->conn->principal);
     login_abandon(request->conn->states[KAFKA_SECURITY], NULL);
 }
@@ -163,7 +163,7 @@ static void principal_log_in(struct login *login, struct broker_login *given) {
                                      : broker_principal_login(principal, given, &why);
     if (err != RT_EAGAIN) return on_secret_checked(principal, err, why.text);
     login->is_waiting = true;
-    if (login->request) login->request->hurry = on_secret_hurried;
+    if (login->request) login->request->hurry = on_secret_check_aborted;
 }
 
 static bool secret_read(struct login *login, struct rt_bytes message, struct broker_login *given) {
@@ -181,7 +181,7 @@ static void secret_check(struct login *login, struct rt_bytes message) {
     struct broker_login given = {0};
     if (!secret_read(login, message, &given))
         return login_refuse(login, "the message of SASL is malformed");
-    if (namespace_enter(login)) principal_log_in(login, &given);
+    if (namespace_select(login)) principal_log_in(login, &given);
 }
 
 // SCRAM
@@ -191,7 +191,7 @@ static void scram_begin(struct login *login, struct rt_bytes message) {
     if (!broker_scram_read_first(&login->scram, message))
         return login_refuse(login, "the first message of SCRAM is malformed");
     name_split(login, login->scram.user);
-    if (!namespace_enter(login)) return;
+    if (!namespace_select(login)) return;
     const struct rt_bytes challenge = broker_scram_challenge_user(
         &login->scram, login->conn->server->service->auth, login->user, &login->password_id);
     if (!challenge.size) return login_abandon(login, "the users cannot be read now");

@@ -16,21 +16,22 @@ int16_t kafka_share_error(const struct broker_refusal *refusal) {
                                                        : PROTO_KAFKA_POLICY_VIOLATION;
 }
 
-static void wait_limit(struct kafka_share_exchange *self, int64_t wait_ms) {
+static void wait_shorten(struct kafka_share_exchange *self, int64_t wait_ms) {
     uint64_t end_ns = rt_loop_now(self->timer.loop) + (uint64_t)wait_ms * RT_NS_PER_MS;
     if (self->end_ns && self->end_ns <= end_ns) return;
     self->end_ns = end_ns;
     rt_timer_at(&self->timer, end_ns);
 }
 
-static void part_refuse(struct kafka_share_part *part, const struct broker_refusal *refusal) {
+static void partition_refuse(struct kafka_share_part *part, const struct broker_refusal *refusal) {
     part->out.error_code = kafka_share_error(refusal);
     part->out.error_message =
         rt_arena_copy(&part->exchange->request->arena, rt_bytes_of(refusal->why));
-    wait_limit(part->exchange, ERROR_WAIT_MS);
+    wait_shorten(part->exchange, ERROR_WAIT_MS);
 }
 
-static void part_fill(struct kafka_share_part *part, const struct broker_lease_result *result) {
+static void partition_fill(struct kafka_share_part *part,
+                           const struct broker_lease_result *result) {
     struct kafka_request *request = part->exchange->request;
     struct proto_kafka_share_fetch_response_acquired *runs =
         rt_arena_zero(&request->arena, result->run_count, sizeof(*runs));
@@ -44,7 +45,7 @@ static void part_fill(struct kafka_share_part *part, const struct broker_lease_r
     part->exchange->order.appetite = result->appetite;
 }
 
-static void part_call(struct kafka_share_part *part, enum broker_lease_act act);
+static void lease_call_start(struct kafka_share_part *part, enum broker_lease_act act);
 
 static void acquisition_continue(struct kafka_share_exchange *self) {
     const struct broker_lease_appetite *appetite = &self->order.appetite;
@@ -57,7 +58,7 @@ static void acquisition_continue(struct kafka_share_exchange *self) {
         self->is_due = true;
     } else if (wants_more && !rt_list_is_empty(&self->ready)) {
         self->is_taking = true;
-        return part_call(
+        return lease_call_start(
             rt_container_of(rt_list_pop_front(&self->ready), struct kafka_share_part, link),
             BROKER_LEASE_TAKE);
     }
@@ -68,32 +69,32 @@ static void acquisition_continue(struct kafka_share_exchange *self) {
     self->acquired(self);
 }
 
-static void on_taken(struct broker_lease_call *call, const struct broker_refusal *refusal,
-                     const struct broker_lease_result *result) {
+static void on_acquired(struct broker_lease_call *call, const struct broker_refusal *refusal,
+                        const struct broker_lease_result *result) {
     struct kafka_share_part *part = rt_container_of(call, struct kafka_share_part, call);
     struct kafka_share_exchange *self = part->exchange;
     self->is_taking = false;
     if (refusal)
-        part_refuse(part, refusal);
+        partition_refuse(part, refusal);
     else if (result->run_count)
-        part_fill(part, result);
+        partition_fill(part, result);
     else if (!self->is_due && !self->order.appetite.has_taken)  // another member was faster
-        part_call(part, BROKER_LEASE_AWAIT);
+        lease_call_start(part, BROKER_LEASE_AWAIT);
     acquisition_continue(self);
 }
 
 static void on_ready(struct broker_lease_call *call, const struct broker_refusal *refusal,
                      const struct broker_lease_result *result) {
     struct kafka_share_part *part = rt_container_of(call, struct kafka_share_part, call);
-    if (!result) return part_refuse(part, refusal);
+    if (!result) return partition_refuse(part, refusal);
     rt_list_push_back(&part->exchange->ready, &part->link);
     acquisition_continue(part->exchange);
 }
 
-static void part_call(struct kafka_share_part *part, enum broker_lease_act act) {
+static void lease_call_start(struct kafka_share_part *part, enum broker_lease_act act) {
     struct broker_lease_order order = part->exchange->order;
     order.act = act;
-    part->call.done = act == BROKER_LEASE_TAKE ? on_taken : on_ready;
+    part->call.done = act == BROKER_LEASE_TAKE ? on_acquired : on_ready;
     broker_lease_call_start(part->exchange->request->server->service, &part->name, &order,
                             &part->call);
 }
@@ -118,22 +119,22 @@ void kafka_share_acquire(struct kafka_share_exchange *exchange,
     if (!count || request->conn->is_closed || request->server->is_stopping) return done(exchange);
     exchange->acquired = done;
     request->hurry = wait_end;
-    kafka_request_settle(request);
+    kafka_request_charge_memory(request);
     rt_list_init(&exchange->ready);
     rt_timer_init(&exchange->timer, loop, on_timer, "kafka.share_fetch");
-    wait_limit(exchange, WAIT_MAX_MS);
-    wait_limit(exchange,
-               exchange->body.max_wait_ms > WAIT_MIN_MS ? exchange->body.max_wait_ms : WAIT_MIN_MS);
+    wait_shorten(exchange, WAIT_MAX_MS);
+    wait_shorten(exchange, exchange->body.max_wait_ms > WAIT_MIN_MS ? exchange->body.max_wait_ms
+                                                                    : WAIT_MIN_MS);
     size_t first = rt_random_below(rt_loop_random(loop), count);
     for (size_t i = 0; i < count; i++) {
         struct kafka_share_part *part = &exchange->parts[(first + i) % count];
         if (!part->is_fetched) continue;
         if (part->out.error_code)
-            wait_limit(exchange, ERROR_WAIT_MS);
+            wait_shorten(exchange, ERROR_WAIT_MS);
         else if (!i && exchange->step.epoch != KAFKA_SHARE_EPOCH_OPENS)
             rt_list_push_back(&exchange->ready, &part->link);
         else
-            part_call(part, BROKER_LEASE_AWAIT);
+            lease_call_start(part, BROKER_LEASE_AWAIT);
     }
     acquisition_continue(exchange);
 }

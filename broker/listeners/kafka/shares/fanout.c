@@ -29,20 +29,18 @@ static void on_served(struct broker_lease_call *call, const struct broker_refusa
                       const struct broker_lease_result *result) {
     struct serving *self = rt_container_of(call, struct serving, call);
     if (refusal)
-        kafka_question_refuse(self->request, refusal->reason, refusal->why);
+        kafka_query_refuse(self->request, refusal->reason, refusal->why);
     else
-        kafka_question_answer(self->request, &stop_answer_table,
-                              &(struct stop_answer){result->offset, result->lag});
+        kafka_query_answer(self->request, &stop_answer_table,
+                           &(struct stop_answer){result->offset, result->lag});
     rt_free(self);
 }
 
-static void question_serve(struct broker_remote_request *request) {
+static void lease_request_serve(struct broker_remote_request *request) {
     if (!request->topic->is_persistent)
-        return kafka_question_refuse(request, BROKER_REASON_TOPIC_NAME,
-                                     "The topic is not persistent");
+        return kafka_query_refuse(request, BROKER_REASON_TOPIC_NAME, "The topic is not persistent");
     struct rt_arena arena = {0};
-    const struct stop_question *question =
-        kafka_question_read(request, &stop_question_table, &arena);
+    const struct stop_question *question = kafka_query_read(request, &stop_question_table, &arena);
     if (question) {
         struct broker_lease_order order = {
             .act = question->resets ? BROKER_LEASE_RESET : BROKER_LEASE_DESCRIBE,
@@ -58,8 +56,8 @@ static void question_serve(struct broker_remote_request *request) {
 }
 
 void kafka_fanouts_serve(struct kafka_server *server) {
-    broker_remote_handler_add(
-        server->service, &(struct broker_remote_handler){.name = HANDLER, .run = question_serve});
+    broker_remote_handler_add(server->service, &(struct broker_remote_handler){
+                                                   .name = HANDLER, .run = lease_request_serve});
 }
 
 // THE FAN-OUT
@@ -81,7 +79,7 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     call->handler = HANDLER;
     call->topic =
         kafka_topic_partition_name(target->topic, (uint32_t)target->stop->partition, scratch).full;
-    call->bytes = kafka_question_encode(&stop_question_table, &question, scratch);
+    call->bytes = kafka_query_encode(&stop_question_table, &question, scratch);
     return true;
 }
 
@@ -90,7 +88,7 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     struct kafka_fanout *self = rt_container_of(fan_out, struct kafka_fanout, fan_out);
     struct kafka_fanout_stop *stop = self->targets[index].stop;
     const struct stop_answer *answer =
-        refusal ? NULL : kafka_question_decode(&stop_answer_table, bytes, self->arena, &refusal);
+        refusal ? NULL : kafka_query_decode(&stop_answer_table, bytes, self->arena, &refusal);
     if (answer) {
         stop->offset = answer->offset;
         stop->lag = answer->lag;

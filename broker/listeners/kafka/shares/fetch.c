@@ -15,7 +15,7 @@ static bool is_fetch(const struct kafka_request *request) {
     return request->header.api_key == proto_kafka_share_fetch_api.key;
 }
 
-static bool takes_records(const struct kafka_share_exchange *self) {
+static bool wants_records(const struct kafka_share_exchange *self) {
     return self->body.max_records > 0 && self->body.max_bytes > 0 && !self->body.is_renew_ack &&
            self->step.partitions.items_count;
 }
@@ -26,8 +26,8 @@ static bool has_acks(const struct kafka_share_part *part) {
 
 // THE ANSWER
 
-static void parts_list(const struct kafka_share_exchange *self,
-                       struct proto_kafka_share_fetch_response *response) {
+static void partitions_list(const struct kafka_share_exchange *self,
+                            struct proto_kafka_share_fetch_response *response) {
     struct rt_arena *arena = &self->request->arena;
     struct proto_kafka_share_fetch_response_partition *next =
         rt_arena_zero(arena, self->part_count, sizeof(*next));
@@ -85,7 +85,7 @@ static void exchange_answer(struct kafka_share_exchange *self) {
     if (self->step.epoch == KAFKA_SHARE_EPOCH_CLOSES)
         broker_leases_release(self->request->server->service, self->step.subscription,
                               self->step.holder);
-    parts_list(self, &response);
+    partitions_list(self, &response);
     size_t bytes = 0;
     for (size_t i = 0; i < self->part_count; i++)
         bytes += self->parts[i].out.records.bytes.size + self->parts[i].out.records.outside_size;
@@ -95,24 +95,24 @@ static void exchange_answer(struct kafka_share_exchange *self) {
 
 // ACKNOWLEDGEMENTS
 
-static void settling_leave(struct kafka_share_exchange *self) {
+static void acks_count_down(struct kafka_share_exchange *self) {
     if (--self->settling) return;
-    if (takes_records(self)) return kafka_share_acquire(self, exchange_answer);
+    if (wants_records(self)) return kafka_share_acquire(self, exchange_answer);
     exchange_answer(self);
 }
 
-static void on_settled(struct broker_lease_call *call, const struct broker_refusal *refusal,
-                       const struct broker_lease_result *result) {
+static void on_acks_applied(struct broker_lease_call *call, const struct broker_refusal *refusal,
+                            const struct broker_lease_result *result) {
     struct kafka_share_part *part = rt_container_of(call, struct kafka_share_part, call);
     if (!result) {
         part->out.acknowledge_error_code = kafka_share_error(refusal);
         part->out.acknowledge_error_message =
             rt_arena_copy(&part->exchange->request->arena, rt_bytes_of(refusal->why));
     }
-    settling_leave(part->exchange);
+    acks_count_down(part->exchange);
 }
 
-static int16_t part_settle(struct kafka_share_part *part) {
+static int16_t partition_acknowledge(struct kafka_share_part *part) {
     struct kafka_share_exchange *self = part->exchange;
     struct rt_buf settlements = {0};
     int16_t renew_error = self->terms->renews ? 0 : PROTO_KAFKA_INVALID_RECORD_STATE;
@@ -123,7 +123,7 @@ static int16_t part_settle(struct kafka_share_part *part) {
         order.act = BROKER_LEASE_SETTLE;
         order.settlements = (const void *)settlements.data;
         order.settlement_count = settlements.size / sizeof(*order.settlements);
-        part->call.done = on_settled;
+        part->call.done = on_acks_applied;
         self->settling++;
         broker_lease_call_start(self->request->server->service, &part->name, &order, &part->call);
     }
@@ -133,7 +133,7 @@ static int16_t part_settle(struct kafka_share_part *part) {
 
 // TOPICS AND TERMS
 
-static int16_t part_resolve(struct kafka_share_part *part, enum kafka_verdict verdict) {
+static int16_t partition_resolve(struct kafka_share_part *part, enum kafka_verdict verdict) {
     const struct kafka_share_exchange *self = part->exchange;
     const struct kafka_topic *topic = &self->lookup.topics[part->topic_index];
     if (verdict == KAFKA_DENIED) return PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -153,14 +153,16 @@ static void on_topics_checked(struct kafka_request *request, const enum kafka_ve
     self->settling = 1;
     for (size_t i = 0; i < self->part_count; i++) {
         struct kafka_share_part *part = &self->parts[i];
-        int16_t error = part_resolve(part, verdicts[part->topic_index]);
+        int16_t error = partition_resolve(part, verdicts[part->topic_index]);
         if (part->is_fetched) part->out.error_code = error;
-        if (has_acks(part)) part->out.acknowledge_error_code = error ? error : part_settle(part);
+        if (has_acks(part))
+            part->out.acknowledge_error_code = error ? error : partition_acknowledge(part);
     }
-    settling_leave(self);
+    acks_count_down(self);
 }
 
-static struct broker_lease_start start_of(const struct kafka_server *server, int64_t setting) {
+static struct broker_lease_start lease_start_of(const struct kafka_server *server,
+                                                int64_t setting) {
     if (setting < 0)
         return (struct broker_lease_start){.value =
                                                setting == KAFKA_SHARE_START_LATEST ? INT64_MAX : 0};
@@ -186,7 +188,7 @@ static void on_terms_found(struct kafka_request *request, const struct kafka_sha
                       .deliveries_max = (uint32_t)terms->deliveries_max,
                       .leases_max = (uint32_t)terms->locks_max,
                       .reads_uncommitted = !terms->reads_committed},
-            .start = start_of(request->server, terms->start),
+            .start = lease_start_of(request->server, terms->start),
             .appetite = {.messages = body->max_records,
                          .bytes = body->max_bytes < bytes_max ? body->max_bytes : bytes_max,
                          .is_exact = body->share_acquire_mode == MODE_RECORD_LIMIT}};
@@ -230,10 +232,10 @@ static void topics_look_up(struct kafka_share_exchange *self) {
 
 // THE SESSION
 
-static void parts_make(struct kafka_share_exchange *self) {
+static void partitions_build(struct kafka_share_exchange *self) {
     struct rt_arena *arena = &self->request->arena;
     struct kafka_partition_set fetched =
-        takes_records(self) ? self->step.partitions : (struct kafka_partition_set){0};
+        wants_records(self) ? self->step.partitions : (struct kafka_partition_set){0};
     struct kafka_partition_set all = kafka_partition_set_union(self->asked, fetched, arena);
     self->part_count = all.items_count;
     self->parts = rt_arena_zero(arena, all.items_count, sizeof(*self->parts));
@@ -255,10 +257,10 @@ static void parts_make(struct kafka_share_exchange *self) {
     }
 }
 
-static void on_stepped(struct kafka_request *request) {
+static void on_session_updated(struct kafka_request *request) {
     struct kafka_share_exchange *self = request->state;
     if (self->step.error) return exchange_refuse(request, self->step.error);
-    parts_make(self);
+    partitions_build(self);
     topics_look_up(self);
 }
 
@@ -277,16 +279,16 @@ static void on_group_checked(struct kafka_request *request, const enum kafka_ver
         .epoch = body->share_session_epoch,
         .forgotten = kafka_partition_set_from_topics(
             body->forgotten_topics_data, body->forgotten_topics_data_count, &request->arena),
-        .done = on_stepped};
+        .done = on_session_updated};
     if (is_fetch(request)) self->step.added = self->asked;
-    kafka_share_step_start(&self->step);
+    kafka_share_session_update(&self->step);
 }
 
 // THE REQUEST
 
 // Returns false if there are too many partitions, or acknowledgements that cannot be taken: in the
 // first request of a session, or twice for a partition.
-static bool asked_list(struct kafka_share_exchange *self) {
+static bool partitions_read(struct kafka_share_exchange *self) {
     const struct proto_kafka_share_fetch_request *body = &self->body;
     size_t total = 0;
     for (size_t t = 0; t < body->topics_count; t++) total += body->topics[t].partitions_count;
@@ -317,7 +319,7 @@ static void exchange_start(struct kafka_request *request,
     self->request = request;
     self->body = *body;
     if (!body->group_id.size || !kafka_group_name_is_valid(body->group_id) ||
-        !body->member_id.size || body->member_id.size > MEMBER_ID_MAX || !asked_list(self))
+        !body->member_id.size || body->member_id.size > MEMBER_ID_MAX || !partitions_read(self))
         return exchange_refuse(request, PROTO_KAFKA_INVALID_REQUEST);
     kafka_request_check_one(request,
                             kafka_group_access(request->conn, body->group_id, BROKER_OP_READ),

@@ -64,7 +64,7 @@ static void topics_record(struct kafka_share_change *self, bool are_used) {
         records[count++] = kafka_roster_topic_record(topic->name, are_used, fanout->arena);
         size += sizeof(struct kafka_roster_topic) + topic->name.size;
     }
-    if (are_used && !coord_group_has_room(self->call->group, size))
+    if (are_used && !coord_group_has_memory(self->call->group, size))
         return change_end(self, PROTO_KAFKA_POLICY_VIOLATION);
     self->write.done = on_recorded;
     rt_err err = coord_group_append(self->call->group, records, count, &self->write);

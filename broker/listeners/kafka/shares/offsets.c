@@ -18,28 +18,28 @@ struct errand {
     struct rt_task next_group;
 };
 
-static struct errand *errand_new(struct kafka_request *request, enum broker_lease_act act) {
+static struct errand *operation_new(struct kafka_request *request, enum broker_lease_act act) {
     struct errand *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->request = request;
     self->act = act;
     return self;
 }
 
-static void errand_begin_group(struct errand *self, struct rt_bytes group, size_t topic_count) {
+static void operation_begin_group(struct errand *self, struct rt_bytes group, size_t topic_count) {
     self->group = group;
     self->error = 0;
     self->topic_count = topic_count;
     self->topics = rt_arena_zero(&self->request->arena, topic_count, sizeof(*self->topics));
 }
 
-static void stops_make(struct errand *self, struct kafka_fanout_topic *topic, size_t count) {
+static void partitions_alloc(struct errand *self, struct kafka_fanout_topic *topic, size_t count) {
     self->stop_total += count;
     if (self->stop_total > KAFKA_FANOUT_STOPS_MAX) self->error = PROTO_KAFKA_INVALID_REQUEST;
     topic->stop_count = self->error ? 0 : count;
     topic->stops = rt_arena_zero(&self->request->arena, topic->stop_count, sizeof(*topic->stops));
 }
 
-static void errand_fail(struct kafka_request *request, size_t index, int16_t error) {
+static void operation_fail(struct kafka_request *request, size_t index, int16_t error) {
     (void)index;  // each call has one group
     ((struct errand *)request->state)->error = error;
 }
@@ -118,7 +118,7 @@ static void on_described(struct kafka_fanout *fanout) {
     description_add(self);
 }
 
-static void description_fanout(struct kafka_request *request) {
+static void description_fan_out(struct kafka_request *request) {
     struct errand *self = request->state;
     if (self->error) return description_add(self);
     self->fanout = (struct kafka_fanout){.server = request->server,
@@ -135,7 +135,7 @@ static void description_fanout(struct kafka_request *request) {
 static void description_check(struct kafka_request *request) {
     topics_check(request->state,
                  asked_group(request)->topics ? KAFKA_TOPICS_DESCRIBED : KAFKA_TOPICS_FILTERED,
-                 description_fanout);
+                 description_fan_out);
 }
 
 static void group_topics_list(struct kafka_group_call *call) {
@@ -149,17 +149,17 @@ static void group_topics_list(struct kafka_group_call *call) {
 static void description_continue(struct rt_task *task) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
                                                .run = group_topics_list,
-                                               .fail = errand_fail,
+                                               .fail = operation_fail,
                                                .finish = description_check};
     struct errand *self = rt_container_of(task, struct errand, next_group);
     const struct proto_kafka_describe_share_group_offsets_request_group *asked =
         asked_group(self->request);
     if (!asked || self->request->conn->is_closed) return kafka_request_answer(self->request);
-    errand_begin_group(self, asked->group_id, asked->topics_count);
+    operation_begin_group(self, asked->group_id, asked->topics_count);
     for (size_t t = 0; t < asked->topics_count; t++) {
         struct kafka_fanout_topic *topic = &self->topics[t];
         topic->name = asked->topics[t].topic_name;
-        stops_make(self, topic, asked->topics[t].partitions_count);
+        partitions_alloc(self, topic, asked->topics[t].partitions_count);
         for (size_t i = 0; i < topic->stop_count; i++)
             topic->stops[i].partition = asked->topics[t].partitions[i];
     }
@@ -169,7 +169,7 @@ static void description_continue(struct rt_task *task) {
 void kafka_share_offsets_describe_handle(struct kafka_request *request) {
     const struct proto_kafka_describe_share_group_offsets_request *body = request->body;
     struct proto_kafka_describe_share_group_offsets_response *response = request->response;
-    struct errand *self = errand_new(request, BROKER_LEASE_DESCRIBE);
+    struct errand *self = operation_new(request, BROKER_LEASE_DESCRIBE);
     response->groups =
         rt_arena_zero(&request->arena, body->groups_count, sizeof(*response->groups));
     rt_task_init(&self->next_group, description_continue, "kafka.share_offsets");
@@ -222,19 +222,19 @@ static void change_answer(struct kafka_request *request) {
     kafka_request_answer(request);
 }
 
-static void change_run(struct kafka_group_call *call) {
+static void offsets_change(struct kafka_group_call *call) {
     const struct errand *self = call->request->state;
     kafka_share_group_change(call, self->act, self->topics, self->topic_count);
 }
 
 static void change_start(struct kafka_request *request) {
     static const struct kafka_group_api resets = {.operation = BROKER_OP_READ,
-                                                  .run = change_run,
-                                                  .fail = errand_fail,
+                                                  .run = offsets_change,
+                                                  .fail = operation_fail,
                                                   .finish = change_answer},
                                         deletes = {.operation = BROKER_OP_DELETE,
-                                                   .run = change_run,
-                                                   .fail = errand_fail,
+                                                   .run = offsets_change,
+                                                   .fail = operation_fail,
                                                    .finish = change_answer};
     struct errand *self = request->state;
     if (self->error) return change_answer(request);
@@ -244,12 +244,12 @@ static void change_start(struct kafka_request *request) {
 
 void kafka_share_offsets_alter_handle(struct kafka_request *request) {
     const struct proto_kafka_alter_share_group_offsets_request *body = request->body;
-    struct errand *self = errand_new(request, BROKER_LEASE_RESET);
-    errand_begin_group(self, body->group_id, body->topics_count);
+    struct errand *self = operation_new(request, BROKER_LEASE_RESET);
+    operation_begin_group(self, body->group_id, body->topics_count);
     for (size_t t = 0; t < body->topics_count; t++) {
         struct kafka_fanout_topic *topic = &self->topics[t];
         topic->name = body->topics[t].topic_name;
-        stops_make(self, topic, body->topics[t].partitions_count);
+        partitions_alloc(self, topic, body->topics[t].partitions_count);
         for (size_t i = 0; i < topic->stop_count; i++) {
             topic->stops[i].partition = body->topics[t].partitions[i].partition_index;
             topic->stops[i].offset = body->topics[t].partitions[i].start_offset;
@@ -261,11 +261,11 @@ void kafka_share_offsets_alter_handle(struct kafka_request *request) {
 
 void kafka_share_offsets_delete_handle(struct kafka_request *request) {
     const struct proto_kafka_delete_share_group_offsets_request *body = request->body;
-    struct errand *self = errand_new(request, BROKER_LEASE_DELETE);
+    struct errand *self = operation_new(request, BROKER_LEASE_DELETE);
     struct rt_bytes *given = rt_arena_zero(&request->arena, body->topics_count, sizeof(*given));
     for (size_t t = 0; t < body->topics_count; t++) given[t] = body->topics[t].topic_name;
     struct kafka_name_set names = kafka_name_set_from(given, body->topics_count, &request->arena);
-    errand_begin_group(self, body->group_id, names.items_count);
+    operation_begin_group(self, body->group_id, names.items_count);
     for (size_t t = 0; t < names.items_count; t++) self->topics[t].name = names.items[t];
     topics_check(self, KAFKA_TOPICS_READ, change_start);
 }

@@ -31,12 +31,13 @@ struct claim {
 };
 
 // Returns a number that is unique within the broker, and not 0.
-static uint64_t number_draw(const struct kafka_server *server) {
+static uint64_t unique_number_next(const struct kafka_server *server) {
     struct sessions *sessions = server->states[KAFKA_SHARES];
     return ++sessions->numbers * server->service->count + server->service->index;
 }
 
-static struct kafka_server *home_of(const struct kafka_server *server, struct rt_bytes key) {
+static struct kafka_server *session_server_of(const struct kafka_server *server,
+                                              struct rt_bytes key) {
     return &server->all[rt_hash(key.data, key.size) % server->service->count];
 }
 
@@ -63,7 +64,7 @@ static struct session *session_open(struct kafka_server *home,
     struct session *session = session_find(sessions, step->key);
     if (!session) {
         session = RT_NEW(struct session);
-        session->holder = number_draw(home);
+        session->holder = unique_number_next(home);
         rt_buf_append(&session->key, step->key);
         HASH_ADD_KEYPTR(hh, sessions->items, session->key.data, session->key.size, session);
     }
@@ -97,7 +98,7 @@ static int16_t session_update(struct session *session, struct kafka_share_step *
     return 0;
 }
 
-static int16_t step_apply(struct kafka_server *home, struct kafka_share_step *step) {
+static int16_t request_apply(struct kafka_server *home, struct kafka_share_step *step) {
     struct sessions *sessions = home->states[KAFKA_SHARES];
     struct session *session = step->epoch == KAFKA_SHARE_EPOCH_OPENS
                                   ? session_open(home, step)
@@ -133,7 +134,7 @@ static void on_claim_returned(struct rt_task *task) {
 static void on_claim_arrived(struct rt_task *task) {
     struct claim *claim = rt_container_of(task, struct claim, travel);
     struct rt_bytes key = rt_buf_bytes(&claim->key);
-    struct sessions *sessions = home_of(claim->server, key)->states[KAFKA_SHARES];
+    struct sessions *sessions = session_server_of(claim->server, key)->states[KAFKA_SHARES];
     struct session *session = session_find(sessions, key);
     if (session && session->conn_number == claim->conn_number) {
         claim->holder = session->holder;
@@ -166,20 +167,20 @@ static bool claims_update(struct kafka_share_conn *conn, const struct kafka_shar
 
 // STEPS
 
-static void on_step_returned(struct rt_task *task) {
+static void on_update_returned(struct rt_task *task) {
     struct kafka_share_step *step = rt_container_of(task, struct kafka_share_step, travel);
     rt_account_drop(step->account);
     step->done(step->request);
 }
 
-static void on_step_arrived(struct rt_task *task) {
+static void on_update_arrived(struct rt_task *task) {
     struct kafka_share_step *step = rt_container_of(task, struct kafka_share_step, travel);
-    step->error = step_apply(home_of(step->request->server, step->key), step);
-    rt_task_init(task, on_step_returned, "kafka.share_stepped");
+    step->error = request_apply(session_server_of(step->request->server, step->key), step);
+    rt_task_init(task, on_update_returned, "kafka.share_stepped");
     rt_post(step->request->server->loop, task);
 }
 
-void kafka_share_step_start(struct kafka_share_step *step) {
+void kafka_share_session_update(struct kafka_share_step *step) {
     struct kafka_request *request = step->request;
     struct kafka_share_conn *conn = kafka_share_conn_of(request->conn);
     struct rt_buf key = {0};
@@ -195,8 +196,8 @@ void kafka_share_step_start(struct kafka_share_step *step) {
         return step->done(request);
     }
     step->account = rt_account_hold(broker_principal_account(&request->conn->principal));
-    rt_task_init(&step->travel, on_step_arrived, "kafka.share_step");
-    rt_post(home_of(request->server, step->key)->loop, &step->travel);
+    rt_task_init(&step->travel, on_update_arrived, "kafka.share_step");
+    rt_post(session_server_of(request->server, step->key)->loop, &step->travel);
 }
 
 // THE MODULE
@@ -205,7 +206,7 @@ struct kafka_share_conn *kafka_share_conn_of(struct kafka_conn *conn) {
     struct kafka_share_conn *self = conn->states[KAFKA_SHARES];
     if (self) return self;
     self = conn->states[KAFKA_SHARES] = RT_NEW(struct kafka_share_conn);
-    self->number = number_draw(conn->server);
+    self->number = unique_number_next(conn->server);
     rt_list_init(&self->claims);
     return self;
 }
@@ -221,7 +222,7 @@ void kafka_share_sessions_forget_conn(struct kafka_conn *conn) {
         struct claim *claim = rt_container_of(node, struct claim, link);
         broker_service_ref(conn->server->service);
         rt_task_init(&claim->travel, on_claim_arrived, "kafka.share_session_end");
-        rt_post(home_of(conn->server, rt_buf_bytes(&claim->key))->loop, &claim->travel);
+        rt_post(session_server_of(conn->server, rt_buf_bytes(&claim->key))->loop, &claim->travel);
     }
     rt_arena_fini(&self->terms_arena);
     rt_charge_end(&self->terms_charge);

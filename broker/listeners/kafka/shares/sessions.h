@@ -45,7 +45,7 @@ struct kafka_share_step {
     struct rt_bytes key;
     uint64_t conn_number;
 };
-void kafka_share_step_start(struct kafka_share_step *step);
+void kafka_share_session_update(struct kafka_share_step *step);
 
 // For struct kafka_module.
 void kafka_share_sessions_open(struct kafka_server *server);

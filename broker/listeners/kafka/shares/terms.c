@@ -19,11 +19,11 @@ struct rt_bytes kafka_share_subscription(struct rt_bytes group, struct rt_arena 
 
 // AT THE COORDINATOR
 
-static void question_serve(struct broker_remote_request *request) {
+static void terms_query_serve(struct broker_remote_request *request) {
     const struct coord_group *group = coord_group_open(request->state, request->key);
     if (!group)
-        return kafka_question_refuse(request, BROKER_REASON_NOT_ALLOWED,
-                                     "The name of the group is invalid");
+        return kafka_query_refuse(request, BROKER_REASON_NOT_ALLOWED,
+                                  "The name of the group is invalid");
     struct rt_arena arena = {0};
     struct kafka_share_terms terms = {
         .lock_ms = (int32_t)kafka_group_setting(group, KAFKA_SHARE_LOCK_MS),
@@ -36,20 +36,20 @@ static void question_serve(struct broker_remote_request *request) {
     const struct kafka_keeper *keeper =
         group->kind && group->kind->type == KAFKA_GROUP_SHARE ? group->state : NULL;
     if (keeper && !keeper->change) terms.topics = kafka_roster_used_topics(&keeper->roster, &arena);
-    kafka_question_answer(request, &kafka_share_terms_table, &terms);
+    kafka_query_answer(request, &kafka_share_terms_table, &terms);
     rt_arena_fini(&arena);
 }
 
 void kafka_share_terms_serve(struct kafka_server *server) {
     const struct broker_remote_handler handler = {
-        .name = HANDLER, .machines = kafka_group_machines(server), .run = question_serve};
+        .name = HANDLER, .machines = kafka_group_machines(server), .run = terms_query_serve};
     broker_remote_handler_add(server->service, &handler);
 }
 
 // AT THE CONNECTION
 
-static void terms_keep(struct kafka_share_conn *conn, struct rt_bytes group,
-                       const struct kafka_share_terms *terms) {
+static void terms_cache(struct kafka_share_conn *conn, struct rt_bytes group,
+                        const struct kafka_share_terms *terms) {
     struct rt_arena *arena = &conn->terms_arena;
     rt_arena_clear(arena);
     struct kafka_share_terms *copy = rt_arena_alloc(arena, sizeof(*copy));
@@ -66,15 +66,15 @@ static void on_answered(struct kafka_question *question, const struct broker_ref
         rt_container_of(question, struct kafka_share_terms_query, question);
     struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
     struct rt_account *account = broker_principal_account(&query->request->conn->principal);
-    if (!refusal) terms_keep(conn, query->group, answer);
+    if (!refusal) terms_cache(conn, query->group, answer);
     rt_charge_set(&conn->terms_charge, rt_state_budget(question->server->loop, account),
                   conn->terms_arena.used_bytes);
     conn->terms_ns = rt_loop_now(question->server->loop);
     query->done(query->request, conn->terms);
 }
 
-static bool kept_terms_suffice(const struct kafka_share_conn *conn,
-                               const struct kafka_share_terms_query *query) {
+static bool cached_terms_suffice(const struct kafka_share_conn *conn,
+                                 const struct kafka_share_terms_query *query) {
     if (!conn->terms || query->is_fresh) return false;
     for (size_t i = 0; i < query->topics.items_count; i++) {
         if (!kafka_name_set_has(conn->terms->topics, query->topics.items[i])) return false;
@@ -86,7 +86,7 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
     struct kafka_request *request = query->request;
     struct kafka_share_conn *conn = kafka_share_conn_of(request->conn);
     if (!rt_bytes_equal(conn->terms_group, query->group)) conn->terms = NULL;
-    if (kept_terms_suffice(conn, query)) return query->done(request, conn->terms);
+    if (cached_terms_suffice(conn, query)) return query->done(request, conn->terms);
     query->question = (struct kafka_question){
         .server = request->server,
         .call.remote = {.handler = HANDLER,
@@ -96,5 +96,5 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
         .arena = &request->arena,
         .call.retry_ms = conn->terms ? 0 : TIMEOUT_MS,
         .done = on_answered};
-    kafka_question_ask(&query->question, NULL, NULL);
+    kafka_query_send(&query->question, NULL, NULL);
 }

@@ -74,7 +74,7 @@ static bool refuse(struct kafka_subject *subject, int16_t error, const char *mes
     return false;
 }
 
-static bool count_check(struct kafka_subject *subject, int64_t count) {
+static bool partition_count_check(struct kafka_subject *subject, int64_t count) {
     uint32_t present = subject->topic.partitions, most = subject->defaults.partitions_max;
     if (count > present && count <= most) return true;
     return refuse(subject, PROTO_KAFKA_INVALID_PARTITIONS,
@@ -85,7 +85,7 @@ static bool count_check(struct kafka_subject *subject, int64_t count) {
 
 // CREATE TOPICS
 
-static int64_t factor_of(const struct proto_kafka_create_topics_request_topic *requested) {
+static int64_t replica_count_of(const struct proto_kafka_create_topics_request_topic *requested) {
     return requested->assignments_count ? (int64_t)requested->assignments[0].broker_ids_count
                                         : requested->replication_factor;
 }
@@ -101,18 +101,19 @@ static bool replicas_check(struct kafka_subject *subject,
             "With assignments, the number of partitions and the replication factor must be -1");
     for (size_t i = 0; i < count; i++) {
         uint32_t index = (uint32_t)requested->assignments[i].partition_index;
-        if (index >= count || is_assigned[index] || !factor_of(requested) ||
-            (int64_t)requested->assignments[i].broker_ids_count != factor_of(requested))
+        if (index >= count || is_assigned[index] || !replica_count_of(requested) ||
+            (int64_t)requested->assignments[i].broker_ids_count != replica_count_of(requested))
             return refuse(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
                           "Each partition from 0 on needs one assignment, all with the same number "
                           "of brokers");
         is_assigned[index] = true;
     }
-    return factor_of(requested) == USE_DEFAULT || kafka_factor_check(subject, factor_of(requested));
+    return replica_count_of(requested) == USE_DEFAULT ||
+           kafka_factor_check(subject, replica_count_of(requested));
 }
 
-static bool configs_take(struct kafka_subject *subject,
-                         const struct proto_kafka_create_topics_request_topic *requested) {
+static bool configs_apply(struct kafka_subject *subject,
+                          const struct proto_kafka_create_topics_request_topic *requested) {
     struct kafka_config_change *changes =
         rt_arena_zero(&subject->request->arena, requested->configs_count + 1, sizeof(*changes));
     struct rt_why why = {{0}};
@@ -121,8 +122,8 @@ static bool configs_take(struct kafka_subject *subject,
                                                   requested->configs[i].value, KAFKA_CONFIG_SET};
     json_decref(subject->properties);
     subject->properties = kafka_new_topic_properties(subject->request->server);
-    if (factor_of(requested) != USE_DEFAULT)
-        kafka_factor_put(subject->properties, factor_of(requested));
+    if (replica_count_of(requested) != USE_DEFAULT)
+        kafka_factor_put(subject->properties, replica_count_of(requested));
     const json_t *space = kafka_subject_space_properties(subject);
     if (!kafka_configs_patch(space, NULL, changes, requested->configs_count, subject->properties,
                              &why) &&
@@ -167,8 +168,8 @@ static void topic_create(struct kafka_subject *subject) {
                                  rt_arena_print(&request->arena, "Topic '%.*s' already exists.",
                                                 (int)requested->name.size,
                                                 (const char *)requested->name.data));
-    if (!replicas_check(subject, requested) || !count_check(subject, count) ||
-        !configs_take(subject, requested))
+    if (!replicas_check(subject, requested) || !partition_count_check(subject, count) ||
+        !configs_apply(subject, requested))
         return;
     const struct broker_topic_record record = {.partitions = (uint32_t)count,
                                                .properties = subject->properties};
@@ -202,13 +203,14 @@ void kafka_create_topics_handle(struct kafka_request *request) {
 
 // CREATE PARTITIONS
 
-static void topic_grow(struct kafka_subject *subject) {
+static void partitions_add(struct kafka_subject *subject) {
     const struct proto_kafka_create_partitions_request *body = subject->request->body;
     const struct proto_kafka_create_partitions_request_topic *requested =
         &body->topics[index_of(subject)];
     const struct broker_manage_request growth = {.action = BROKER_MANAGE_GROW,
                                                  .partitions = requested->count};
-    if (!kafka_subject_require(subject) || !count_check(subject, requested->count)) return;
+    if (!kafka_subject_require_topic(subject) || !partition_count_check(subject, requested->count))
+        return;
     if (!subject->topic.is_partitioned)
         return kafka_subject_end(
             subject, PROTO_KAFKA_INVALID_PARTITIONS,
@@ -230,7 +232,7 @@ void kafka_create_partitions_handle(struct kafka_request *request) {
     const struct proto_kafka_create_partitions_request *body = request->body;
     struct proto_kafka_create_partitions_response *response = request->response;
     struct administration *self =
-        administration_new(request, body->topics_count, BROKER_OP_ALTER, topic_grow);
+        administration_new(request, body->topics_count, BROKER_OP_ALTER, partitions_add);
     if (!self) return;
     response->results =
         PROTO_KAFKA_NEW(&request->arena, create_partitions_response_result, body->topics_count);
@@ -255,7 +257,7 @@ static void topic_delete(struct kafka_subject *subject) {
     if (!kafka_topic_id_is_zero(id) && memcmp(id, &subject->topic.id, sizeof(*id)) != 0)
         return kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_ID, NULL);
     if (!subject->is_also_permitted) {
-        if (kafka_subject_require(subject)) kafka_subject_deny(subject);
+        if (kafka_subject_require_topic(subject)) kafka_subject_deny(subject);
         return;
     }
     *id = subject->topic.id;

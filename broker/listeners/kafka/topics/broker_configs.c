@@ -24,7 +24,7 @@ static const struct kafka_config *topic_defaults_of(const struct broker_call *se
     struct kafka_request *request = self->call->request;
     const struct kafka_config_layers layers = {
         kafka_default_message_bytes(request->server), &self->defaults, NULL,
-        broker_survey_space_properties(request->server->service, &self->any_topic)};
+        broker_survey_namespace_properties(request->server->service, &self->any_topic)};
     return kafka_topic_configs(&layers, &request->arena);
 }
 
@@ -103,7 +103,7 @@ static void settings_add(struct broker_call *self) {
 
 // Adds the variants in minutes and hours, rounded down. Tools read them, although the config in
 // milliseconds takes precedence.
-static void coarser_add(struct broker_call *self, const struct kafka_config *config) {
+static void coarser_units_add(struct broker_call *self, const struct kafka_config *config) {
     int64_t ms = -1;
     (void)broker_log_integer_parse(config->value, &ms);  // an invalid one counts as no limit
     if (strcmp(config->name, "log.roll.ms") == 0) number_add(self, "log.roll.hours", ms / HOUR_MS);
@@ -127,7 +127,7 @@ static void configs_describe(struct broker_call *self) {
         config.name = kafka_config_broker_name(i);
         if (!config.name || (!self->node && config.source != KAFKA_CONFIG_OF_ALL_BROKERS)) continue;
         rt_buf_append(&self->configs, RT_BYTES(&config, sizeof(config)));
-        if (self->node) coarser_add(self, &config);
+        if (self->node) coarser_units_add(self, &config);
     }
     call->config_count = self->configs.size / sizeof(*call->configs);
     if (call->config_count)
@@ -241,7 +241,7 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
     (call->operation == BROKER_OP_ALTER_CONFIGS ? configs_alter : configs_describe)(self);
 }
 
-static void space_read(struct kafka_config_call *call, const struct kafka_node *node) {
+static void namespace_read(struct kafka_config_call *call, const struct kafka_node *node) {
     struct kafka_request *request = call->request;
     struct broker_call *self = rt_arena_alloc(&request->arena, sizeof(*self));
     *self = (struct broker_call){
@@ -261,7 +261,7 @@ static void on_nodes(struct kafka_request *request, const struct kafka_nodes *no
     if (!broker_log_integer_parse(call->name, &id) || id != nodes->self->id)
         return call->done(call, PROTO_KAFKA_INVALID_REQUEST,
                           "The name of the resource is not the id of this broker");
-    space_read(call, nodes->self);
+    namespace_read(call, nodes->self);
 }
 
 // The empty name stands for all brokers.
@@ -271,7 +271,7 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
         return call->done(call, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED, NULL);
     if (*verdict == KAFKA_UNDECIDED)
         return call->done(call, PROTO_KAFKA_REQUEST_TIMED_OUT, broker_no_metadata);
-    if (!call->name.size) return space_read(call, NULL);
+    if (!call->name.size) return namespace_read(call, NULL);
     kafka_request_find_nodes(request, on_nodes);
 }
 

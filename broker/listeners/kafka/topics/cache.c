@@ -110,7 +110,8 @@ static const struct kafka_topic *cached_find(struct kafka_directory *directory,
     struct broker_cached_topic *cached = broker_topic_cache_find(&directory->cache, full);
     if (!cached) return NULL;
     struct kafka_cached_topic *item = rt_container_of(cached, struct kafka_cached_topic, cached);
-    json_t *present = broker_survey_space_properties(item->directory->service, &item->topic.name);
+    json_t *present =
+        broker_survey_namespace_properties(item->directory->service, &item->topic.name);
     if (present != item->space_properties) {
         if (json_object_size(present) + json_object_size(item->space_properties) &&
             !json_equal(present, item->space_properties))

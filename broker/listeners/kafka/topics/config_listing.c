@@ -85,7 +85,7 @@ static void on_groups(struct kafka_request *request, int16_t error, const struct
     kafka_request_check_access(request, self->groups, self->group_count, on_group_verdicts);
 }
 
-static bool type_take(struct listing *self, unsigned type) {
+static bool type_pop(struct listing *self, unsigned type) {
     bool is_wanted = self->types & type;
     self->types &= ~type;
     return is_wanted;
@@ -95,9 +95,9 @@ static bool type_take(struct listing *self, unsigned type) {
 static void next_type_list(struct kafka_request *request) {
     struct listing *self = request->state;
     const struct kafka_config_kind *groups = kafka_directory_of(request->server)->group_configs;
-    if (type_take(self, KAFKA_RESOURCE_TOPIC)) return kafka_view_find(&self->view, on_topics);
-    if (type_take(self, KAFKA_RESOURCE_BROKER)) return kafka_request_find_nodes(request, on_nodes);
-    if (type_take(self, KAFKA_RESOURCE_GROUP) && groups) return groups->list(request, on_groups);
+    if (type_pop(self, KAFKA_RESOURCE_TOPIC)) return kafka_view_find(&self->view, on_topics);
+    if (type_pop(self, KAFKA_RESOURCE_BROKER)) return kafka_request_find_nodes(request, on_nodes);
+    if (type_pop(self, KAFKA_RESOURCE_GROUP) && groups) return groups->list(request, on_groups);
     listing_end(request, PROTO_KAFKA_NONE);
 }
 

@@ -87,7 +87,7 @@ static const char *name_of(const struct config_row *row) {
     return row->key + strlen(BROKER_LOG_CONFIG_PREFIX);
 }
 
-static const struct config_row *row_of(struct rt_bytes name) {
+static const struct config_row *row_find(struct rt_bytes name) {
     for (size_t i = 0; i < KAFKA_TOPIC_CONFIGS; i++) {
         if (rt_bytes_equal(name, rt_bytes_of(name_of(&rows[i])))) return &rows[i];
     }
@@ -116,9 +116,8 @@ static int64_t inherited_value(const char *name, const struct kafka_config_layer
     return bytes < INT32_MAX ? (int64_t)bytes : INT32_MAX;
 }
 
-static const char *standard_value(const struct config_row *row,
-                                  const struct kafka_config_layers *layers,
-                                  struct rt_arena *arena) {
+static const char *default_value(const struct config_row *row,
+                                 const struct kafka_config_layers *layers, struct rt_arena *arena) {
     if (row->standard) return row->standard;
     if (row->type != KAFKA_CONFIG_BOOLEAN)
         return rt_arena_print(arena, "%" PRId64, inherited_value(name_of(row), layers));
@@ -182,7 +181,7 @@ struct kafka_config *kafka_topic_configs(const struct kafka_config_layers *layer
             configs[i].source_name = row->broker_name;
         }
         configs[i].value = rt_bytes_of(text.data ? shown_value(row, text, arena)
-                                                 : standard_value(row, layers, arena));
+                                                 : default_value(row, layers, arena));
     }
     return configs;
 }
@@ -307,7 +306,7 @@ static rt_err list_change(const struct patched *patched, const struct config_row
 
 static rt_err change_apply(const struct patched *patched, const struct kafka_config_change *change,
                            struct rt_why *why) {
-    const struct config_row *row = row_of(change->name);
+    const struct config_row *row = row_find(change->name);
     if (change->operation == KAFKA_CONFIG_DELETE) {
         if (row) json_object_set_new(patched->patch, row->key, json_null());
         return RT_OK;

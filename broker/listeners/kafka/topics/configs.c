@@ -147,7 +147,7 @@ static void on_altered(struct kafka_config_call *call, int16_t error, const char
 }
 
 // Returns why the changes are invalid for any kind of resource, or NULL.
-static const char *changes_take(
+static const char *changes_read(
     struct kafka_config_call *call,
     const struct proto_kafka_incremental_alter_configs_request_config *given, size_t count) {
     struct rt_arena *arena = &call->request->arena;
@@ -175,7 +175,7 @@ static void resource_alter(struct kafka_request *request, size_t at) {
         &self->resources[at];
     const char *fault = self->duplicates[at]
                             ? "The request names the resource twice"
-                            : changes_take(&self->call, resource->configs, resource->configs_count);
+                            : changes_read(&self->call, resource->configs, resource->configs_count);
     if (fault) return on_altered(&self->call, PROTO_KAFKA_INVALID_REQUEST, fault);
     const struct kafka_config_kind *kind =
         call_prepare(self, resource->resource_type, resource->resource_name);

@@ -56,8 +56,8 @@ void kafka_lookup_abandon(struct kafka_lookup *lookup) {
     lookup->search = NULL;
     rt_list_each_safe (node, &search->reads)
         broker_cached_topic_discard(rt_container_of(node, struct broker_cached_topic, link));
-    broker_survey_wholes_abandon(&search->listing);
-    kafka_count_abandon(&search->counting);
+    broker_survey_topic_names_abandon(&search->listing);
+    kafka_partition_count_abandon(&search->counting);
     broker_deadline_stop(&search->deadline);
     rt_timer_cancel(&search->next_turn);
     broker_service_unref(search->server->service);
@@ -129,7 +129,7 @@ int kafka_topic_keys_compare(const void *a, const void *b) {
 }
 
 // Escaped names sort differently from Kafka's names.
-static void keys_make(struct kafka_search *search, const struct rt_bytes *locals, size_t count) {
+static void keys_build(struct kafka_search *search, const struct rt_bytes *locals, size_t count) {
     struct kafka_lookup *lookup = search->lookup;
     struct kafka_topic_key *keys = rt_arena_zero(lookup->arena, count + 1, sizeof(*keys));
     for (size_t i = 0; i < count; i++) {
@@ -149,7 +149,7 @@ static void on_listed(struct broker_wholes_query *query, rt_err err, const struc
     search->is_listed = true;
     if (!err && search->lookup->sees_internal)
         locals = kafka_internal_topic_insert(search->server, locals, &count, search->lookup->arena);
-    if (!err) (search->lookup->lists ? keys_make : names_hash)(search, locals, count);
+    if (!err) (search->lookup->lists ? keys_build : names_hash)(search, locals, count);
     search_advance(search);
 }
 
@@ -158,7 +158,7 @@ static bool list_await(struct kafka_search *search) {
     if (search->listing.search) return true;
     if (search->is_listed || !can_read(search)) return false;
     search->listing.done = on_listed;
-    broker_survey_wholes(search->server->service, search->lookup->space, &search->listing);
+    broker_survey_topic_names(search->server->service, search->lookup->space, &search->listing);
     return true;
 }
 
@@ -185,14 +185,14 @@ static void on_read(struct broker_record_watch *watch, rt_err err,
         result->presence = KAFKA_TOPIC_ABSENT;
         kafka_cache_forget(item->directory, result->name.full);
         if (search->lookup->sees_internal &&
-            !broker_survey_lacks_space(search->server->service, &result->name))
+            !broker_survey_lacks_namespace(search->server->service, &result->name))
             kafka_internal_topic_describe(search->server, result);
     }
     if (err) {
         broker_cached_topic_discard(&item->cached);
     } else {
-        item->space_properties =
-            json_incref(broker_survey_space_properties(search->server->service, &item->topic.name));
+        item->space_properties = json_incref(
+            broker_survey_namespace_properties(search->server->service, &item->topic.name));
         kafka_topic_describe(&item->topic, record, item->space_properties);
         result_copy(result, &item->topic);
         kafka_cache_add(item);
@@ -255,7 +255,8 @@ static void on_counted(struct kafka_count_wait *wait) {
 }
 
 static void search_advance(struct kafka_search *search) {
-    if (can_read(search) && kafka_count_await(&search->counting, search->server, search->lookup))
+    if (can_read(search) &&
+        kafka_partition_count_await(&search->counting, search->server, search->lookup))
         return;
     if (search->lookup->lists && list_await(search)) return;
     for (unsigned taken = 0; search->next < search->lookup->count; search->next++) {

@@ -35,8 +35,8 @@ static bool has_leader(const struct broker_location *location) {
 }
 
 // `error` is that of the partitions which `topic` does not have. `topic` may be NULL.
-static void named_add(struct kafka_request *request, size_t at,
-                      const struct broker_surveyed_topic *topic, int16_t error) {
+static void named_topic_add(struct kafka_request *request, size_t at,
+                            const struct broker_surveyed_topic *topic, int16_t error) {
     const struct proto_kafka_elect_leaders_request *body = request->body;
     const struct proto_kafka_topic_partitions *asked = &body->topic_partitions[at];
     struct proto_kafka_elect_leaders_response_topic *result =
@@ -53,8 +53,8 @@ static void named_add(struct kafka_request *request, size_t at,
 }
 
 // As in Kafka, an election for all partitions lists only the partitions that need one.
-static void listed_add(struct kafka_request *request, const struct kafka_topic *topic,
-                       const struct broker_location *const *locations) {
+static void listed_topic_add(struct kafka_request *request, const struct kafka_topic *topic,
+                             const struct broker_location *const *locations) {
     struct proto_kafka_elect_leaders_response_topic *result = NULL;
     for (uint32_t i = 0; i < topic->partitions; i++) {
         if (has_leader(locations[i])) continue;
@@ -78,9 +78,9 @@ static void on_owners(struct broker_owners_query *query) {
         if (!error || error == PROTO_KAFKA_INVALID_TOPIC_EXCEPTION)
             error = PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         if (!view->lookup.lists)
-            named_add(request, i, topic, error);
+            named_topic_add(request, i, topic, error);
         else if (topic)
-            listed_add(request, &view->lookup.topics[i], topic->locations);
+            listed_topic_add(request, &view->lookup.topics[i], topic->locations);
         else if (error == PROTO_KAFKA_REQUEST_TIMED_OUT)
             response->error_code = error;
     }
@@ -99,7 +99,8 @@ static void all_refuse(struct kafka_request *request, int16_t error) {
     response->error_code = error;
     response->replica_election_results = PROTO_KAFKA_NEW(
         &request->arena, elect_leaders_response_topic, body->topic_partitions_count);
-    for (size_t i = 0; i < body->topic_partitions_count; i++) named_add(request, i, NULL, error);
+    for (size_t i = 0; i < body->topic_partitions_count; i++)
+        named_topic_add(request, i, NULL, error);
     kafka_request_answer(request);
 }
 

@@ -44,8 +44,8 @@ void kafka_view_find_owners(struct kafka_view *view,
                             void (*done)(struct broker_owners_query *query));
 
 // Returns for each key the index of the first one that equals it.
-const size_t *kafka_first_equals(const struct rt_bytes *keys, size_t count,
-                                 struct kafka_request *request);
+const size_t *kafka_first_occurrences(const struct rt_bytes *keys, size_t count,
+                                      struct kafka_request *request);
 // Returns for each key whether another one equals it.
 const bool *kafka_duplicates(const struct rt_bytes *keys, size_t count,
                              struct kafka_request *request);

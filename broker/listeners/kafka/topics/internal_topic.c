@@ -63,8 +63,8 @@ static bool may_find_internal(const struct kafka_lookup *lookup) {
     return lookup->lists;
 }
 
-bool kafka_count_await(struct kafka_count_wait *wait, const struct kafka_server *server,
-                       const struct kafka_lookup *lookup) {
+bool kafka_partition_count_await(struct kafka_count_wait *wait, const struct kafka_server *server,
+                                 const struct kafka_lookup *lookup) {
     if (wait->has_begun) return wait->call != NULL;
     wait->has_begun = true;
     if (!lookup->sees_internal || partition_count(server) || !may_find_internal(lookup))
@@ -76,7 +76,7 @@ bool kafka_count_await(struct kafka_count_wait *wait, const struct kafka_server 
     return true;
 }
 
-void kafka_count_abandon(struct kafka_count_wait *wait) {
+void kafka_partition_count_abandon(struct kafka_count_wait *wait) {
     if (wait->call) wait->call->wait = NULL;
     wait->call = NULL;
 }

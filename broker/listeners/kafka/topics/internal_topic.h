@@ -21,8 +21,8 @@ struct kafka_count_wait {
     bool has_begun;
 };
 // Returns whether the lookup has to wait for `done`, which it does at most once.
-bool kafka_count_await(struct kafka_count_wait *wait, const struct kafka_server *server,
-                       const struct kafka_lookup *lookup);
-void kafka_count_abandon(struct kafka_count_wait *wait);
+bool kafka_partition_count_await(struct kafka_count_wait *wait, const struct kafka_server *server,
+                                 const struct kafka_lookup *lookup);
+void kafka_partition_count_abandon(struct kafka_count_wait *wait);
 
 #endif

@@ -139,7 +139,7 @@ static void moves_answer(struct kafka_request *request, const struct kafka_view 
     kafka_request_answer(request);
 }
 
-static void on_moved_found(struct kafka_view *view) {
+static void on_move_topics_found(struct kafka_view *view) {
     moves_answer(view->request, view, PROTO_KAFKA_NONE);
 }
 
@@ -156,7 +156,7 @@ static void on_altering_verdict(struct kafka_request *request, const enum kafka_
         for (size_t t = 0; t < body->dirs[d].topics_count; t++)
             keys[view->lookup.count++].name = body->dirs[d].topics[t].name;
     }
-    if (*verdict == KAFKA_PERMITTED) return kafka_view_find(view, on_moved_found);
+    if (*verdict == KAFKA_PERMITTED) return kafka_view_find(view, on_move_topics_found);
     moves_answer(request, view, kafka_cluster_verdict_error(*verdict));
 }
 

@@ -74,7 +74,7 @@ bool kafka_sequence_admit(struct kafka_request *request, size_t count) {
     return false;
 }
 
-static void sequence_step(struct rt_task *task) {
+static void sequence_continue(struct rt_task *task) {
     struct kafka_sequence *sequence = rt_container_of(task, struct kafka_sequence, task);
     struct kafka_request *request = sequence->request;
     if (sequence->at == sequence->count) return kafka_request_answer(request);
@@ -86,7 +86,7 @@ static void sequence_step(struct rt_task *task) {
 void kafka_sequence_start(struct kafka_sequence *sequence, struct kafka_request *request,
                           size_t count, void (*each)(struct kafka_request *request, size_t at)) {
     *sequence = (struct kafka_sequence){.request = request, .count = count, .each = each};
-    rt_task_init(&sequence->task, sequence_step, "kafka.sequence");
+    rt_task_init(&sequence->task, sequence_continue, "kafka.sequence");
     rt_defer(request->server->loop, &sequence->task);
 }
 

@@ -161,7 +161,7 @@ static void creation_end(struct metadata_call *call, int16_t error) {
 }
 
 // If the topic could not be created and is still absent, it is being deleted.
-static void on_created_found(struct kafka_lookup *lookup) {
+static void on_created_topic_found(struct kafka_lookup *lookup) {
     struct metadata_call *call = rt_container_of(lookup, struct metadata_call, created);
     enum kafka_presence presence = lookup->topics[0].presence;
     call->view.lookup.topics[call->at] = lookup->topics[0];
@@ -184,7 +184,7 @@ static void on_created(struct broker_manage_request *creation) {
                                           .keys = &lookup->keys[call->at],
                                           .count = 1,
                                           .arena = lookup->arena,
-                                          .done = on_created_found};
+                                          .done = on_created_topic_found};
     kafka_lookup_start(call->view.request->server, &call->created);
 }
 
@@ -243,7 +243,7 @@ static void on_found(struct kafka_view *view) {
 }
 
 // A topic that is named twice is answered once. Java's client sends an empty name with an id.
-static void keys_make(struct kafka_request *request, struct kafka_lookup *lookup) {
+static void keys_build(struct kafka_request *request, struct kafka_lookup *lookup) {
     const struct proto_kafka_metadata_request *body = request->body;
     size_t count = body->topics_count;
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
@@ -258,7 +258,7 @@ static void keys_make(struct kafka_request *request, struct kafka_lookup *lookup
             keys[i].name = texts[i] = topic->name.data ? topic->name : RT_BYTES_LITERAL("");
         }
     }
-    const size_t *firsts = kafka_first_equals(texts, count, request);
+    const size_t *firsts = kafka_first_occurrences(texts, count, request);
     for (size_t i = 0; i < count; i++) {
         if (firsts[i] == i) keys[lookup->count++] = keys[i];
     }
@@ -270,6 +270,6 @@ void kafka_metadata_handle(struct kafka_request *request) {
     struct metadata_call *call = request->state = rt_arena_zero(&request->arena, 1, sizeof(*call));
     call->view.request = request;
     call->view.lookup.lists = request->header.api_version ? !body->topics : !body->topics_count;
-    if (!call->view.lookup.lists) keys_make(request, &call->view.lookup);
+    if (!call->view.lookup.lists) keys_build(request, &call->view.lookup);
     kafka_view_find(&call->view, on_found);
 }

@@ -143,7 +143,7 @@ static void on_found(struct kafka_view *view) {
 // STARTING
 
 // Makes the lookup's keys: the requested names from the cursor on, sorted and without duplicates.
-static void keys_make(struct kafka_request *request, struct kafka_lookup *lookup) {
+static void keys_build(struct kafka_request *request, struct kafka_lookup *lookup) {
     const struct proto_kafka_describe_topic_partitions_request *body = request->body;
     struct kafka_topic_key *keys =
         rt_arena_zero(&request->arena, body->topics_count + 1, sizeof(*keys));
@@ -165,7 +165,7 @@ void kafka_describe_topic_partitions_handle(struct kafka_request *request) {
     struct page_call *call = request->state = rt_arena_zero(&request->arena, 1, sizeof(*call));
     const struct kafka_lookup *lookup = &call->view.lookup;
     call->view.request = request;
-    keys_make(request, &call->view.lookup);
+    keys_build(request, &call->view.lookup);
     if (!body->cursor ||
         (body->cursor->partition_index >= 0 &&
          (lookup->lists ||

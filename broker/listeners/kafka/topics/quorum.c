@@ -48,7 +48,7 @@ static void quorum_describe(struct kafka_request *request, struct kafka_quorum *
 
 // If several servers claim to lead, the highest zxid wins: a former leader may not have noticed its
 // successor.
-static void voters_take(struct kafka_quorum *quorum, const json_t *servers) {
+static void voters_parse(struct kafka_quorum *quorum, const json_t *servers) {
     int64_t leader_zxid = UNKNOWN;
     quorum->leader = UNKNOWN;
     quorum->count = json_array_size(servers) < VOTERS_MAX ? json_array_size(servers) : VOTERS_MAX;
@@ -66,11 +66,11 @@ static void voters_take(struct kafka_quorum *quorum, const json_t *servers) {
     }
 }
 
-static void on_surveyed(struct broker_metadata_survey *survey, json_t *servers,
-                        struct rt_bytes damage) {
+static void on_servers_queried(struct broker_metadata_survey *survey, json_t *servers,
+                               struct rt_bytes damage) {
     struct kafka_quorum *quorum = rt_container_of(survey, struct kafka_quorum, survey);
     (void)damage;
-    voters_take(quorum, servers);
+    voters_parse(quorum, servers);
     json_decref(servers);
     quorum->stale_ns = rt_loop_now(quorum->loop) + KEEP_MS * RT_NS_PER_MS;
     while (!rt_list_is_empty(&quorum->waiters))
@@ -85,7 +85,7 @@ static void quorum_find(struct kafka_request *request) {
     if (server->is_stopping) return kafka_request_disconnect(request, "the broker is stopping");
     if (!quorum) {
         quorum = kafka_directory_of(server)->quorum = RT_NEW(struct kafka_quorum);
-        quorum->survey.done = on_surveyed;
+        quorum->survey.done = on_servers_queried;
         quorum->loop = server->loop;
         rt_list_init(&quorum->waiters);
     }

@@ -93,11 +93,11 @@ static bool covers_topic(const struct kafka_subject *subject) {
     return true;
 }
 
-static void factor_change(struct kafka_subject *subject) {
+static void replica_count_change(struct kafka_subject *subject) {
     const struct proto_kafka_alter_partition_reassignments_request *body = subject->request->body;
     const struct proto_kafka_alter_partition_reassignments_request_topic *requested =
         request_of(subject->request);
-    if (!kafka_subject_require(subject)) return;
+    if (!kafka_subject_require_topic(subject)) return;
     if (requested->partitions_count && !requested->partitions[0].replicas)
         return kafka_subject_end(subject, PROTO_KAFKA_NO_REASSIGNMENT_IN_PROGRESS, NULL);
     if (!covers_topic(subject))
@@ -119,7 +119,7 @@ static void factor_change(struct kafka_subject *subject) {
 static void topic_reassign(struct kafka_request *request, size_t at) {
     const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
     struct reassignment *self = request->state;
-    kafka_subject_find(&self->subject, body->topics[at].name, factor_change);
+    kafka_subject_find(&self->subject, body->topics[at].name, replica_count_change);
 }
 
 // A topic of another namespace needs the right there, too.

@@ -30,7 +30,7 @@ static void end_undecided(struct kafka_subject *subject) {
                       "The records of the topic cannot be read from the metadata service now");
 }
 
-bool kafka_subject_require(struct kafka_subject *subject) {
+bool kafka_subject_require_topic(struct kafka_subject *subject) {
     if (subject->topic.presence == KAFKA_TOPIC_EXISTS) return true;
     kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The topic does not exist");
     return false;
@@ -39,7 +39,8 @@ bool kafka_subject_require(struct kafka_subject *subject) {
 // FINDING
 
 const json_t *kafka_subject_space_properties(const struct kafka_subject *subject) {
-    return broker_survey_space_properties(subject->request->server->service, &subject->topic.name);
+    return broker_survey_namespace_properties(subject->request->server->service,
+                                              &subject->topic.name);
 }
 
 static void on_record(struct broker_record_watch *watch, rt_err err,

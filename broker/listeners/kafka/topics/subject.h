@@ -38,7 +38,7 @@ struct kafka_subject {
 void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
                         kafka_subject_fn *next);
 // Returns false after ending the work, if the topic is absent.
-bool kafka_subject_require(struct kafka_subject *subject);
+bool kafka_subject_require_topic(struct kafka_subject *subject);
 // Runs `managing` on the topic. The caller need not set its `topic` or `done`.
 void kafka_subject_manage(struct kafka_subject *subject,
                           const struct broker_manage_request *managing, kafka_subject_fn *next);

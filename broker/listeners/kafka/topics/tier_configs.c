@@ -4,8 +4,8 @@
 
 // Checks the local retention against the total one, by Kafka's rules. `unit` is the suffix of both
 // config names.
-static rt_err local_check(const struct broker_log_configs *configs, const char *unit, int64_t local,
-                          int64_t whole, struct rt_why *why) {
+static rt_err local_retention_check(const struct broker_log_configs *configs, const char *unit,
+                                    int64_t local, int64_t whole, struct rt_why *why) {
     if (local == BROKER_LOG_UNSET || local == whole) return RT_OK;
     if (configs->tiering == BROKER_LOG_NOT_TIERED)
         return rt_why_set(why, RT_EINVAL,
@@ -18,8 +18,8 @@ static rt_err local_check(const struct broker_log_configs *configs, const char *
                       unit, unit, whole);
 }
 
-static rt_err enabled_check(const struct broker_defaults_query *defaults,
-                            const struct broker_log_configs *configs, struct rt_why *why) {
+static rt_err tiering_on_check(const struct broker_defaults_query *defaults,
+                               const struct broker_log_configs *configs, struct rt_why *why) {
     struct broker_retention whole = broker_log_retention_default(defaults->retention, configs);
     if (configs->retention_ms != BROKER_LOG_UNSET) whole.ms = configs->retention_ms;
     if (configs->retention_bytes != BROKER_LOG_UNSET) whole.bytes = configs->retention_bytes;
@@ -27,9 +27,10 @@ static rt_err enabled_check(const struct broker_defaults_query *defaults,
         return rt_why_set(why, RT_EINVAL,
                           "A topic with remote.storage.enable=true cannot have the cleanup.policy "
                           "compact: compacted records stay on the bookies");
-    rt_err err = local_check(configs, "ms", configs->local_retention_ms, whole.ms, why);
+    rt_err err = local_retention_check(configs, "ms", configs->local_retention_ms, whole.ms, why);
     if (err) return err;
-    return local_check(configs, "bytes", configs->local_retention_bytes, whole.bytes, why);
+    return local_retention_check(configs, "bytes", configs->local_retention_bytes, whole.bytes,
+                                 why);
 }
 
 rt_err kafka_tier_configs_check(const struct broker_defaults_query *defaults,
@@ -47,7 +48,7 @@ rt_err kafka_tier_configs_check(const struct broker_defaults_query *defaults,
             why, RT_EINVAL,
             "remote.storage.enable=true needs a store: set managedLedgerOffloadDriver "
             "in broker.conf, or in the offload policy of the namespace");
-    if (after.enables_store) return enabled_check(defaults, &after, why);
+    if (after.enables_store) return tiering_on_check(defaults, &after, why);
     if (!before.enables_store || !after.deletes_on_disable) return RT_OK;
     return rt_why_set(why, RT_EINVAL,
                       "remote.log.delete.on.disable=true is not supported: set it to false, and "

@@ -75,7 +75,7 @@ static void stream_limits_read(struct topic_call *self) {
 }
 
 static void on_found(struct kafka_subject *subject) {
-    if (!kafka_subject_require(subject)) return;
+    if (!kafka_subject_require_topic(subject)) return;
     stream_limits_read(call_of(subject));
     policies_read(subject, false);
 }
@@ -104,7 +104,8 @@ static void topic_describe(struct kafka_config_call *call) {
 
 // ALTERING
 
-static bool contradicts(const struct topic_call *self, const json_t *patch, const char *key) {
+static bool contradicts_override(const struct topic_call *self, const json_t *patch,
+                                 const char *key) {
     const json_t *value = json_object_get(patch, key);
     return self->override && json_is_string(value) &&
            !json_equal(value, json_object_get(self->subject.properties, key));
@@ -112,7 +113,8 @@ static bool contradicts(const struct topic_call *self, const json_t *patch, cons
 
 static void patch_store(struct topic_call *self, json_t *patch) {
     struct kafka_subject *subject = &self->subject;
-    if (contradicts(self, patch, RETENTION_MS) || contradicts(self, patch, RETENTION_BYTES))
+    if (contradicts_override(self, patch, RETENTION_MS) ||
+        contradicts_override(self, patch, RETENTION_BYTES))
         return kafka_subject_end(subject, PROTO_KAFKA_POLICY_VIOLATION, self->override);
     if (!kafka_subject_size_check(subject, patch, subject->properties)) return;
     if (self->call->only_validates) return kafka_subject_succeed(subject);

@@ -106,8 +106,8 @@ void kafka_view_find_owners(struct kafka_view *view,
 // DUPLICATES
 
 // Uses a table with open addressing, whose slots have an index plus one.
-const size_t *kafka_first_equals(const struct rt_bytes *keys, size_t count,
-                                 struct kafka_request *request) {
+const size_t *kafka_first_occurrences(const struct rt_bytes *keys, size_t count,
+                                      struct kafka_request *request) {
     size_t slot_count = 2 * count + 1;
     uint32_t *slots = rt_arena_zero(&request->arena, slot_count, sizeof(*slots));
     size_t *firsts = rt_arena_zero(&request->arena, count + 1, sizeof(*firsts));
@@ -124,7 +124,7 @@ const size_t *kafka_first_equals(const struct rt_bytes *keys, size_t count,
 
 const bool *kafka_duplicates(const struct rt_bytes *keys, size_t count,
                              struct kafka_request *request) {
-    const size_t *firsts = kafka_first_equals(keys, count, request);
+    const size_t *firsts = kafka_first_occurrences(keys, count, request);
     bool *duplicates = rt_arena_zero(&request->arena, count + 1, sizeof(*duplicates));
     for (size_t i = 0; i < count; i++) {
         if (firsts[i] != i) duplicates[i] = duplicates[firsts[i]] = true;

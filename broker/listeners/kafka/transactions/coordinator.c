@@ -27,7 +27,7 @@ static void on_checked(void *request, int16_t error, const struct kafka_txn_reco
     kafka_txn_check_answer(request, verdict_of(error), record->txn);
 }
 
-static void member_run(struct broker_remote_request *request, enum kafka_txn_verb verb) {
+static void member_job_start(struct broker_remote_request *request, enum kafka_txn_verb verb) {
     struct kafka_txn_check check = {.adds = verb == KAFKA_VERB_ADD};
     struct rt_arena arena = {0};
     if (!kafka_txn_check_decode(request->bytes, &check))
@@ -46,12 +46,12 @@ static void member_run(struct broker_remote_request *request, enum kafka_txn_ver
     rt_arena_fini(&arena);
 }
 
-static void check_run(struct broker_remote_request *request) {
-    member_run(request, KAFKA_VERB_CHECK);
+static void on_check_request(struct broker_remote_request *request) {
+    member_job_start(request, KAFKA_VERB_CHECK);
 }
 
-static void add_run(struct broker_remote_request *request) {
-    member_run(request, KAFKA_VERB_ADD);
+static void on_add_request(struct broker_remote_request *request) {
+    member_job_start(request, KAFKA_VERB_ADD);
 }
 
 // OUTCOMES from Pulsar's coordinators
@@ -63,7 +63,7 @@ static void on_finished(void *request, int16_t error, const struct kafka_txn_rec
     broker_remote_answer(request, error ? &failure : NULL, RT_BYTES(NULL, 0));
 }
 
-static void outcome_run(struct broker_remote_request *request) {
+static void on_outcome_request(struct broker_remote_request *request) {
     struct service_txn_order order;
     struct rt_arena arena = {0};
     bool is_valid = service_txn_order_decode(request->bytes, &arena, &order);
@@ -78,7 +78,7 @@ static void outcome_run(struct broker_remote_request *request) {
 
 // WITHOUT CLIENTS
 
-static void unused_expire(struct kafka_txn_ids *ids) {
+static void unused_ids_expire(struct kafka_txn_ids *ids) {
     uint64_t expiry_ms = (uint64_t)ids->server->settings->transactional_id_expiry_ms;
     uint64_t now_ms = kafka_txn_now_ms(ids);
     if (now_ms < expiry_ms) return;
@@ -95,7 +95,7 @@ static void unused_expire(struct kafka_txn_ids *ids) {
 
 // Expires the ids from before the namespace's deletion. One with an open transaction expires only
 // after that has timed out.
-static void former_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
+static void former_ids_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
     uint64_t end_ms = broker_space_end_ms(ids->server->service, space->name);
     unsigned count = 0;
     if (end_ms <= space->outlived_ms) return;
@@ -128,10 +128,10 @@ static void sweep_fire(struct rt_timer *timer) {
     struct kafka_txn_ids *ids = rt_container_of(timer, struct kafka_txn_ids, sweep);
     rt_list_each (node, &ids->open)
         kafka_txn_jobs_resume(ids, rt_container_of(node, struct kafka_txn_id, link));
-    unused_expire(ids);
+    unused_ids_expire(ids);
     for (struct kafka_txn_space *space = ids->spaces; space; space = space->hh.next)
-        former_expire(ids, space);
-    broker_owner_sweep_step(&ids->owners, ids->server->service);
+        former_ids_expire(ids, space);
+    broker_owner_sweep_continue(&ids->owners, ids->server->service);
     rt_timer_at_tick(timer, SWEEP_MS * RT_NS_PER_MS);
 }
 
@@ -182,11 +182,11 @@ void kafka_txn_coordinators_open(struct kafka_server *server) {
         .close = machine_close};
     struct broker_machines *machines = broker_machines_open(server->service, &self->kind, server);
     const struct broker_remote_handler checks = {
-        .name = KAFKA_TXN_CHECK_HANDLER, .machines = machines, .run = check_run};
+        .name = KAFKA_TXN_CHECK_HANDLER, .machines = machines, .run = on_check_request};
     const struct broker_remote_handler adds = {
-        .name = KAFKA_TXN_ADD_HANDLER, .machines = machines, .run = add_run};
+        .name = KAFKA_TXN_ADD_HANDLER, .machines = machines, .run = on_add_request};
     const struct broker_remote_handler outcomes = {
-        .name = KAFKA_TXN_TOPIC, .machines = machines, .run = outcome_run};
+        .name = KAFKA_TXN_TOPIC, .machines = machines, .run = on_outcome_request};
     server->transaction_machines = machines;
     broker_remote_handler_add(server->service, &checks);
     broker_remote_handler_add(server->service, &adds);

@@ -29,7 +29,7 @@ struct rt_bytes kafka_txn_id_name(const struct kafka_txn_id *id) {
 }
 
 // Returns an empty name if the key is invalid.
-static struct rt_bytes space_of(struct rt_bytes key) {
+static struct rt_bytes namespace_of(struct rt_bytes key) {
     unsigned slashes = 0;
     for (size_t i = 1; i < key.size; i++) {
         if (key.data[i] == '/' && ++slashes == 2) return RT_BYTES(key.data + 1, i - 1);
@@ -39,7 +39,7 @@ static struct rt_bytes space_of(struct rt_bytes key) {
 
 // THE TABLES
 
-static void space_recharge(struct kafka_txn_space *space, size_t former, size_t now) {
+static void namespace_recharge(struct kafka_txn_space *space, size_t former, size_t now) {
     rt_charge_set(&space->charge, space->budget, space->charge.bytes - former + now);
 }
 
@@ -54,7 +54,7 @@ struct kafka_txn_space *kafka_txn_space_find(const struct kafka_txn_ids *ids,
     return space;
 }
 
-static struct kafka_txn_space *space_get(struct kafka_txn_ids *ids, struct rt_bytes name) {
+static struct kafka_txn_space *namespace_ensure(struct kafka_txn_ids *ids, struct rt_bytes name) {
     struct kafka_txn_space *space = kafka_txn_space_find(ids, name);
     if (space) return space;
     space = rt_alloc_zero(1, sizeof(*space) + name.size + 1);
@@ -66,28 +66,28 @@ static struct kafka_txn_space *space_get(struct kafka_txn_ids *ids, struct rt_by
 }
 
 struct kafka_txn_id *kafka_txn_id_find(const struct kafka_txn_ids *ids, struct rt_bytes key) {
-    const struct kafka_txn_space *space = kafka_txn_space_find(ids, space_of(key));
+    const struct kafka_txn_space *space = kafka_txn_space_find(ids, namespace_of(key));
     struct kafka_txn_id *id = NULL;
     if (space) HASH_FIND(hh, space->ids, key.data, key.size, id);
     return id;
 }
 
-struct kafka_txn_id *kafka_txn_id_get(struct kafka_txn_ids *ids, struct rt_bytes key) {
+struct kafka_txn_id *kafka_txn_id_ensure(struct kafka_txn_ids *ids, struct rt_bytes key) {
     struct kafka_txn_id *id = kafka_txn_id_find(ids, key);
-    if (id || !space_of(key).size) return id;
+    if (id || !namespace_of(key).size) return id;
     id = rt_alloc_zero(1, sizeof(*id) + key.size);
     memcpy(id->key, key.data, key.size);
     rt_list_init(&id->link);
-    id->space = space_get(ids, space_of(key));
-    space_recharge(id->space, 0, sizeof(*id) + key.size);
+    id->space = namespace_ensure(ids, namespace_of(key));
+    namespace_recharge(id->space, 0, sizeof(*id) + key.size);
     HASH_ADD_KEYPTR(hh, id->space->ids, id->key, key.size, id);
     return id;
 }
 
-void kafka_txn_id_release(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
+void kafka_txn_id_free_if_unused(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
     struct kafka_txn_space *space = id->space;
     if (id->state.exists || id->work) return;
-    space_recharge(space, sizeof(*id) + id->hh.keylen, 0);
+    namespace_recharge(space, sizeof(*id) + id->hh.keylen, 0);
     HASH_DEL(space->ids, id);
     rt_free(id);
     if (space->ids) return;
@@ -100,7 +100,7 @@ void kafka_txn_id_release(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
 // RECORDS
 
 static void state_clear(struct kafka_txn_id *id) {
-    space_recharge(id->space, members_bytes(&id->members), 0);
+    namespace_recharge(id->space, members_bytes(&id->members), 0);
     rt_arena_fini(&id->members);
     id->members = (struct rt_arena){0};
     id->state = (struct kafka_txn_state){0};
@@ -111,21 +111,21 @@ rt_err kafka_txn_ids_apply(struct kafka_txn_ids *ids, struct rt_bytes key, struc
     struct kafka_txn_state state = {.exists = value.size > 0};
     struct rt_arena members = {.chunk_size = MEMBERS_CHUNK_SIZE};
     bool is_valid = !state.exists || !kafka_txn_record_decode(value, &members, &state.record);
-    struct kafka_txn_id *id = is_valid ? kafka_txn_id_get(ids, key) : NULL;
+    struct kafka_txn_id *id = is_valid ? kafka_txn_id_ensure(ids, key) : NULL;
     if (!id) {
         rt_arena_fini(&members);
         return RT_ECORRUPT;
     }
     if (state.exists && broker_machine_record_predates_recovery(ids->machine))
-        kafka_txn_retire(&state.record);
+        kafka_txn_retire_producer(&state.record);
     state_clear(id);
     id->state = state;
     id->members = members;
-    space_recharge(id->space, 0, members_bytes(&members));
+    namespace_recharge(id->space, 0, members_bytes(&members));
     if (state.exists)
         rt_list_push_back(kafka_txn_lacks_outcome(&state.record) ? &ids->open : &ids->idle,
                           &id->link);
-    kafka_txn_id_release(ids, id);
+    kafka_txn_id_free_if_unused(ids, id);
     return RT_OK;
 }
 
@@ -134,7 +134,7 @@ void kafka_txn_ids_clear(struct kafka_txn_ids *ids) {
     rt_list_each_safe (node, &ids->idle) {
         struct kafka_txn_id *id = rt_container_of(node, struct kafka_txn_id, link);
         state_clear(id);
-        kafka_txn_id_release(ids, id);
+        kafka_txn_id_free_if_unused(ids, id);
     }
     assert(!ids->spaces);
 }

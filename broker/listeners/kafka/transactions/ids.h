@@ -63,9 +63,9 @@ bool kafka_txn_name_is_valid(struct rt_bytes name);
 // These three return NULL for an invalid key, and the first two for an unknown one.
 struct kafka_txn_space *kafka_txn_space_find(const struct kafka_txn_ids *ids, struct rt_bytes name);
 struct kafka_txn_id *kafka_txn_id_find(const struct kafka_txn_ids *ids, struct rt_bytes key);
-struct kafka_txn_id *kafka_txn_id_get(struct kafka_txn_ids *ids, struct rt_bytes key);
+struct kafka_txn_id *kafka_txn_id_ensure(struct kafka_txn_ids *ids, struct rt_bytes key);
 // Frees the id if it does not exist and has no work.
-void kafka_txn_id_release(struct kafka_txn_ids *ids, struct kafka_txn_id *id);
+void kafka_txn_id_free_if_unused(struct kafka_txn_ids *ids, struct kafka_txn_id *id);
 
 // An empty value deletes the id.
 rt_err kafka_txn_ids_apply(struct kafka_txn_ids *ids, struct rt_bytes key, struct rt_bytes value);

@@ -185,33 +185,33 @@ static void members_join(struct kafka_txn_work *work) {
     service_txn_call_start(work->ids->server->service, &work->joining, &order);
 }
 
-static void groups_tell(struct kafka_txn_work *work);
+static void groups_notify(struct kafka_txn_work *work);
 
-static void on_told(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                    struct rt_bytes answer) {
+static void on_group_notified(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                              struct rt_bytes answer) {
     struct kafka_txn_work *work = rt_container_of(call, struct kafka_txn_work, telling);
     (void)answer;
     if (refusal) return change_end(work, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
     work->told++;
-    groups_tell(work);
+    groups_notify(work);
 }
 
 // Tells the next group the outcome. Groups are sorted before partitions, so the first partition
 // ends this step.
-static void groups_tell(struct kafka_txn_work *work) {
+static void groups_notify(struct kafka_txn_work *work) {
     const struct kafka_txn_record *record = &work->id->state.record;
     struct rt_bytes group;
     if (work->told == record->members.count ||
         !kafka_txn_member_is_group(record->members.items[work->told], &group))
         return change_store(work);
-    work->telling = (struct broker_remote_call){.done = on_told};
+    work->telling = (struct broker_remote_call){.done = on_group_notified};
     kafka_group_txn_end_start(work->ids->server, work->id->space->name, group, record->txn,
                               work->current->job.input.commits, &work->telling);
 }
 
 // Existing ids get higher limits, so that they go on working when new ones have filled the
 // namespace or the tenant's share.
-static bool space_has_room(const struct kafka_txn_space *space, bool is_new) {
+static bool namespace_has_capacity(const struct kafka_txn_space *space, bool is_new) {
     size_t factor = is_new ? 1 : 2;
     bool fits = is_new ? rt_budget_admits(space->budget, 0)
                        : rt_budget_used(space->budget) <= rt_budget_room(space->budget);
@@ -227,11 +227,11 @@ static void change_start(struct kafka_txn_work *work, struct queued *queued,
     work->decision = *decision;
     work->told = 0;
     if ((is_new || decision->effect == KAFKA_EFFECT_JOIN) &&
-        !space_has_room(work->id->space, is_new))
+        !namespace_has_capacity(work->id->space, is_new))
         return change_refuse(
             work, "The namespace has too many transactional ids, or its tenant has no memory left");
     if (decision->effect == KAFKA_EFFECT_JOIN) return members_join(work);
-    if (decision->effect == KAFKA_EFFECT_FINISH) return groups_tell(work);
+    if (decision->effect == KAFKA_EFFECT_FINISH) return groups_notify(work);
     change_store(work);
 }
 
@@ -290,7 +290,7 @@ static void ending_start(struct kafka_txn_work *work) {
 // STEPS
 
 // Returns true if the job has begun a change. Later jobs may overtake one that waits.
-static bool job_run(struct kafka_txn_work *work, struct queued *queued) {
+static bool job_try_start(struct kafka_txn_work *work, struct queued *queued) {
     struct kafka_txn_state *state = &work->id->state;
     rt_arena_clear(&work->arena);
     const struct kafka_txn_decision decision =
@@ -320,15 +320,15 @@ static void work_free(struct kafka_txn_work *work) {
     rt_arena_fini(&work->arena);
     rt_list_remove(&work->link);
     work->id->work = NULL;
-    kafka_txn_id_release(work->ids, work->id);
+    kafka_txn_id_free_if_unused(work->ids, work->id);
     rt_free(work);
 }
 
-static void step_fire(struct rt_timer *timer) {
+static void jobs_advance_fire(struct rt_timer *timer) {
     struct kafka_txn_work *work = rt_container_of(timer, struct kafka_txn_work, step);
     if (work->current) return;
     rt_list_each_safe (node, &work->queue) {
-        if (job_run(work, rt_container_of(node, struct queued, link))) return;
+        if (job_try_start(work, rt_container_of(node, struct queued, link))) return;
     }
     if (!rt_list_is_empty(&work->queue) || has_to_end(work->ids, &work->id->state)) {
         ending_start(work);
@@ -338,26 +338,26 @@ static void step_fire(struct rt_timer *timer) {
     }
 }
 
-static struct kafka_txn_work *work_get(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
+static struct kafka_txn_work *work_ensure(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
     if (id->work) return id->work;
     struct kafka_txn_work *work = id->work = RT_NEW(struct kafka_txn_work);
     work->ids = ids;
     work->id = id;
     rt_list_init(&work->queue);
     rt_list_push_back(&ids->works, &work->link);
-    rt_timer_init(&work->step, ids->server->loop, step_fire, "kafka.transaction");
+    rt_timer_init(&work->step, ids->server->loop, jobs_advance_fire, "kafka.transaction");
     return work;
 }
 
 void kafka_txn_job_start(struct kafka_txn_ids *ids, struct rt_bytes key,
                          const struct kafka_txn_job *job) {
-    struct kafka_txn_id *id = kafka_txn_id_get(ids, key);
-    if (id) return job_enqueue(work_get(ids, id), job);
+    struct kafka_txn_id *id = kafka_txn_id_ensure(ids, key);
+    if (id) return job_enqueue(work_ensure(ids, id), job);
     job->done(job->context, PROTO_KAFKA_INVALID_REQUEST, &(struct kafka_txn_record){0});
 }
 
 void kafka_txn_jobs_resume(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
-    if (has_to_end(ids, &id->state)) rt_timer_after(&work_get(ids, id)->step, 0);
+    if (has_to_end(ids, &id->state)) rt_timer_after(&work_ensure(ids, id)->step, 0);
 }
 
 void kafka_txn_jobs_drop(struct kafka_txn_ids *ids) {

@@ -84,7 +84,7 @@ static int16_t item_error(const struct describing *self) {
     if (self->item->error_code) return self->item->error_code;
     if (!kafka_txn_name_is_valid(self->item->transactional_id)) return PROTO_KAFKA_INVALID_REQUEST;
     if (self->request->conn->is_closed) return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
-    return kafka_request_grow(self->request, 0);
+    return kafka_request_grow_memory(self->request, 0);
 }
 
 static void on_topic_verdicts(struct kafka_request *request, const enum kafka_verdict *verdict) {
@@ -202,7 +202,7 @@ static void ids_list(struct kafka_request *request, void *ids) {
     const struct kafka_txn_space *space =
         kafka_txn_space_find(ids, rt_bytes_of(request->conn->space));
     uint64_t now_ms = kafka_txn_now_ms(ids);
-    if (!space || kafka_request_grow(request, space->charge.bytes)) return;
+    if (!space || kafka_request_grow_memory(request, space->charge.bytes)) return;
     uint64_t end_ms = end_ms_of(ids, space);
     for (const struct kafka_txn_id *id = space->ids; id; id = id->hh.next) {
         if (!is_listed(request, id, now_ms) || kafka_txn_id_is_former(id, end_ms)) continue;

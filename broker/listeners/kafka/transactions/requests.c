@@ -53,8 +53,8 @@ static void on_job_done(void *context, int16_t error, const struct kafka_txn_rec
     broker_machine_answer(&self->call, NULL);
 }
 
-static void on_machine(struct broker_machine_call *call, struct broker_machine *machine,
-                       void *ids) {
+static void on_coordinator(struct broker_machine_call *call, struct broker_machine *machine,
+                           void *ids) {
     (void)machine;
     kafka_txn_job_start(ids, call->key, &rt_container_of(call, struct exchange, call)->job);
 }
@@ -73,7 +73,7 @@ static void job_submit(struct exchange *self) {
     self->job.context = self;
     self->call = (struct broker_machine_call){
         .key = kafka_txn_key(request->conn->space, self->name, &request->arena),
-        .run = on_machine,
+        .run = on_coordinator,
         .done = on_returned};
     broker_machine_call_start(request->server->transaction_machines, &self->call);
 }
@@ -127,10 +127,10 @@ static void on_unused_id(struct broker_unique_id *taken, int64_t id) {
     job_submit(self);
 }
 
-static void unused_id_take(struct exchange *self) {
+static void producer_id_allocate(struct exchange *self) {
     struct kafka_transactions *module = self->request->server->states[KAFKA_TRANSACTIONS];
     self->unused_id.done = on_unused_id;
-    broker_unique_id_take(module->producer_ids, &self->unused_id);
+    broker_unique_id_allocate(module->producer_ids, &self->unused_id);
 }
 
 static int16_t init_check(const struct exchange *self) {
@@ -145,14 +145,14 @@ static int16_t init_check(const struct exchange *self) {
     return is_valid ? 0 : PROTO_KAFKA_INVALID_TRANSACTION_TIMEOUT;
 }
 
-static void init_permitted(struct exchange *self) {
+static void on_init_permitted(struct exchange *self) {
     int16_t error = init_check(self);
     if (error) return exchange_end(self, error);
-    unused_id_take(self);
+    producer_id_allocate(self);
 }
 
 void kafka_init_producer_id_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {init_permitted, init_respond, INIT_FENCED_SINCE};
+    static const struct exchange_kind kind = {on_init_permitted, init_respond, INIT_FENCED_SINCE};
     const struct proto_kafka_init_producer_id_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_INIT,
                                           .producer = {body->producer_id, body->producer_epoch},
@@ -235,7 +235,7 @@ static void on_topic_verdicts(struct kafka_request *request, const enum kafka_ve
     kafka_lookup_start(request->server, &self->lookup);
 }
 
-static void partitions_permitted(struct exchange *self) {
+static void on_partitions_permitted(struct exchange *self) {
     struct kafka_request *request = self->request;
     const struct proto_kafka_add_partitions_to_txn_request *body = request->body;
     struct rt_arena *arena = &request->arena;
@@ -256,7 +256,7 @@ static void partitions_permitted(struct exchange *self) {
 }
 
 void kafka_add_partitions_to_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {partitions_permitted, partitions_respond,
+    static const struct exchange_kind kind = {on_partitions_permitted, partitions_respond,
                                               FENCED_SINCE};
     const struct proto_kafka_add_partitions_to_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_ADD,
@@ -278,7 +278,7 @@ static void on_group_verdict(struct kafka_request *request, const enum kafka_ver
 }
 
 // Refuses an invalid group name, since such a group could never confirm the end of the transaction.
-static void offsets_permitted(struct exchange *self) {
+static void on_offsets_permitted(struct exchange *self) {
     struct kafka_request *request = self->request;
     const struct proto_kafka_add_offsets_to_txn_request *body = request->body;
     if (!kafka_group_name_is_valid(body->group_id))
@@ -290,7 +290,7 @@ static void offsets_permitted(struct exchange *self) {
 }
 
 void kafka_add_offsets_to_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {offsets_permitted, offsets_respond, FENCED_SINCE};
+    static const struct exchange_kind kind = {on_offsets_permitted, offsets_respond, FENCED_SINCE};
     const struct proto_kafka_add_offsets_to_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_ADD,
                                           .producer = {body->producer_id, body->producer_epoch}};
@@ -307,15 +307,15 @@ static void end_respond(struct exchange *self, int16_t error) {
     response->producer_epoch = self->producer.epoch;
 }
 
-static void end_permitted(struct exchange *self) {
+static void on_end_permitted(struct exchange *self) {
     const struct kafka_txn_input *input = &self->job.input;
     if (input->renews && kafka_txn_epoch_is_last(input->producer.epoch))
-        return unused_id_take(self);
+        return producer_id_allocate(self);
     job_submit(self);
 }
 
 void kafka_end_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {end_permitted, end_respond, FENCED_SINCE};
+    static const struct exchange_kind kind = {on_end_permitted, end_respond, FENCED_SINCE};
     const struct proto_kafka_end_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_END,
                                           .producer = {body->producer_id, body->producer_epoch},

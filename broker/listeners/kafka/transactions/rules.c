@@ -8,19 +8,19 @@ enum { EPOCH_END = INT16_MAX };
 static const struct kafka_txn_producer no_producer = {-1, -1};
 static const struct kafka_txn_decision waits = {.effect = KAFKA_EFFECT_WAIT};
 
-static struct kafka_txn_decision answer(int16_t error) {
+static struct kafka_txn_decision answer_decision(int16_t error) {
     return (struct kafka_txn_decision){.effect = KAFKA_EFFECT_ANSWER, .error = error};
 }
 
-static struct kafka_txn_decision change(enum kafka_txn_effect effect,
-                                        const struct kafka_txn_state *state,
-                                        enum kafka_txn_status status) {
+static struct kafka_txn_decision change_decision(enum kafka_txn_effect effect,
+                                                 const struct kafka_txn_state *state,
+                                                 enum kafka_txn_status status) {
     struct kafka_txn_decision decision = {.effect = effect, .next = state->record};
     decision.next.status = status;
     return decision;
 }
 
-static bool is_same(struct kafka_txn_producer a, struct kafka_txn_producer b) {
+static bool is_same_producer(struct kafka_txn_producer a, struct kafka_txn_producer b) {
     return a.id == b.id && a.epoch == b.epoch && a.epoch != EPOCH_END;
 }
 
@@ -28,7 +28,7 @@ static int16_t producer_check(const struct kafka_txn_state *state,
                               struct kafka_txn_producer given) {
     if (!state->exists || given.id != state->record.producer.id)
         return PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING;
-    return is_same(given, state->record.producer) ? 0 : PROTO_KAFKA_PRODUCER_FENCED;
+    return is_same_producer(given, state->record.producer) ? 0 : PROTO_KAFKA_PRODUCER_FENCED;
 }
 
 // Raises the epoch. `former` may still ask for the new one, as clients do after giving up their
@@ -39,7 +39,7 @@ static void producer_fence(struct kafka_txn_record *record, struct kafka_txn_pro
 }
 
 // A commit that Pulsar's coordinator had stored still completes, since its outcome counts.
-void kafka_txn_retire(struct kafka_txn_record *record) {
+void kafka_txn_retire_producer(struct kafka_txn_record *record) {
     record->producer.epoch = EPOCH_END;
     record->former = no_producer;
     if (record->status == KAFKA_STATUS_OPEN) record->status = KAFKA_STATUS_ABORTING;
@@ -71,11 +71,13 @@ static struct kafka_txn_decision init_decide(const struct kafka_txn_state *state
                                              const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
     bool goes_on = input->producer.id >= 0;
-    if (state->exists && goes_on && !is_same(input->producer, record->producer))
-        return answer(is_same(input->producer, record->former) ? 0 : PROTO_KAFKA_PRODUCER_FENCED);
+    if (state->exists && goes_on && !is_same_producer(input->producer, record->producer))
+        return answer_decision(
+            is_same_producer(input->producer, record->former) ? 0 : PROTO_KAFKA_PRODUCER_FENCED);
     if (is_ending(state)) return waits;
     if (record->status == KAFKA_STATUS_OPEN) {
-        struct kafka_txn_decision abort = change(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+        struct kafka_txn_decision abort =
+            change_decision(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
         if (!goes_on) producer_fence(&abort.next, no_producer);
         return abort;
     }
@@ -90,13 +92,13 @@ static struct kafka_txn_decision add_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input,
                                             struct rt_arena *arena) {
     int16_t error = producer_check(state, input->producer);
-    if (error) return answer(error);
+    if (error) return answer_decision(error);
     if (is_ending(state)) return waits;
-    if (kafka_txn_members_include(state->record.members, input->members)) return answer(0);
-    struct kafka_txn_decision join = change(KAFKA_EFFECT_JOIN, state, KAFKA_STATUS_OPEN);
+    if (kafka_txn_members_include(state->record.members, input->members)) return answer_decision(0);
+    struct kafka_txn_decision join = change_decision(KAFKA_EFFECT_JOIN, state, KAFKA_STATUS_OPEN);
     join.next.former = no_producer;  // the outcome of this transaction is not its own
     bool fits = kafka_txn_members_unite(&join.next.members, input->members, arena);
-    return fits ? join : answer(PROTO_KAFKA_POLICY_VIOLATION);
+    return fits ? join : answer_decision(PROTO_KAFKA_POLICY_VIOLATION);
 }
 
 // Decides a repeat of the EndTxn that gave the producer its present epoch. With version 1 a
@@ -105,10 +107,11 @@ static struct kafka_txn_decision repeated_end_decide(const struct kafka_txn_stat
                                                      const struct kafka_txn_input *input) {
     enum kafka_txn_status status = state->record.status;
     if (status == KAFKA_STATUS_OPEN || (!input->renews && status != KAFKA_STATUS_COMMITTED))
-        return answer(PROTO_KAFKA_PRODUCER_FENCED);
+        return answer_decision(PROTO_KAFKA_PRODUCER_FENCED);
     if (is_ending(state)) return waits;
-    if (input->commits == (status == KAFKA_STATUS_COMMITTED)) return answer(0);
-    return answer(input->commits ? PROTO_KAFKA_PRODUCER_FENCED : PROTO_KAFKA_INVALID_TXN_STATE);
+    if (input->commits == (status == KAFKA_STATUS_COMMITTED)) return answer_decision(0);
+    return answer_decision(input->commits ? PROTO_KAFKA_PRODUCER_FENCED
+                                          : PROTO_KAFKA_INVALID_TXN_STATE);
 }
 
 // Decides an EndTxn while no transaction is open. A version 2 client may abort then, since it
@@ -118,11 +121,12 @@ static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *s
                                                  const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
     enum kafka_txn_status wanted = input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED;
-    if (!input->renews) return answer(record->status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
+    if (!input->renews)
+        return answer_decision(record->status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
     bool has_committed = record->status == KAFKA_STATUS_COMMITTED && record->former.id < 0;
-    if (input->commits != has_committed) return answer(PROTO_KAFKA_INVALID_TXN_STATE);
+    if (input->commits != has_committed) return answer_decision(PROTO_KAFKA_INVALID_TXN_STATE);
     struct kafka_txn_decision renewal =
-        change(KAFKA_EFFECT_RENEW, state, input->commits ? wanted : KAFKA_STATUS_EMPTY);
+        change_decision(KAFKA_EFFECT_RENEW, state, input->commits ? wanted : KAFKA_STATUS_EMPTY);
     producer_renew(&renewal.next, successor_of(record->producer, input->unused_id));
     return renewal;
 }
@@ -131,15 +135,16 @@ static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *s
 // renews the epoch together with its outcome, and so needs no extra record.
 static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input) {
-    if (state->exists && input->producer.id >= 0 && is_same(input->producer, state->record.former))
+    if (state->exists && input->producer.id >= 0 &&
+        is_same_producer(input->producer, state->record.former))
         return repeated_end_decide(state, input);
     int16_t error = producer_check(state, input->producer);
-    if (error) return answer(error);
+    if (error) return answer_decision(error);
     if (is_ending(state)) return waits;
     if (state->record.status != KAFKA_STATUS_OPEN) return idle_end_decide(state, input);
-    struct kafka_txn_decision end = input->commits
-                                        ? change(KAFKA_EFFECT_COMMIT, state, KAFKA_STATUS_OPEN)
-                                        : change(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+    struct kafka_txn_decision end =
+        input->commits ? change_decision(KAFKA_EFFECT_COMMIT, state, KAFKA_STATUS_OPEN)
+                       : change_decision(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
     if (input->renews) producer_renew(&end.next, successor_of(input->producer, input->unused_id));
     return end;
 }
@@ -152,7 +157,7 @@ static struct kafka_txn_decision check_decide(const struct kafka_txn_state *stat
     int16_t error = producer_check(state, input->producer);
     if (!error && !kafka_txn_members_include(state->record.members, input->members))
         error = PROTO_KAFKA_INVALID_TXN_STATE;
-    return answer(error);
+    return answer_decision(error);
 }
 
 // An abort that the producer has not asked for fences it. It would otherwise send the rest of its
@@ -161,13 +166,14 @@ static struct kafka_txn_decision outcome_decide(const struct kafka_txn_state *st
                                                 const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
     bool is_current = record->txn.most == input->txn.most && record->txn.least == input->txn.least;
-    if (!is_current || !kafka_txn_lacks_outcome(record)) return answer(0);
-    struct kafka_txn_decision finish = change(
+    if (!is_current || !kafka_txn_lacks_outcome(record)) return answer_decision(0);
+    struct kafka_txn_decision finish = change_decision(
         KAFKA_EFFECT_FINISH, state, input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED);
     finish.next.members = (struct kafka_txn_members){0};
     if (!input->commits && record->status == KAFKA_STATUS_OPEN)
         producer_fence(&finish.next, record->producer);
-    if (input->commits && state->is_committing && !is_same(state->successor, record->producer))
+    if (input->commits && state->is_committing &&
+        !is_same_producer(state->successor, record->producer))
         producer_renew(&finish.next, state->successor);
     return finish;
 }
@@ -176,7 +182,8 @@ static struct kafka_txn_decision expiry_decide(const struct kafka_txn_state *sta
                                                const struct kafka_txn_input *input) {
     bool is_unused = state->exists && !kafka_txn_lacks_outcome(&state->record) &&
                      state->record.changed_ms <= input->unchanged_since_ms;
-    return is_unused ? (struct kafka_txn_decision){.effect = KAFKA_EFFECT_DELETE} : answer(0);
+    return is_unused ? (struct kafka_txn_decision){.effect = KAFKA_EFFECT_DELETE}
+                     : answer_decision(0);
 }
 
 struct kafka_txn_decision kafka_txn_decide(const struct kafka_txn_state *state,

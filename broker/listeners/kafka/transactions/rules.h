@@ -58,7 +58,7 @@ bool kafka_txn_epoch_is_last(int16_t epoch);
 // Retires a record from before the cut of a recovery, so that no producer can use the id or its
 // transaction. The lost history may have given out any later epoch, and ended or continued the
 // transaction.
-void kafka_txn_retire(struct kafka_txn_record *record);
+void kafka_txn_retire_producer(struct kafka_txn_record *record);
 struct kafka_txn_decision kafka_txn_decide(const struct kafka_txn_state *state,
                                            const struct kafka_txn_input *input,
                                            struct rt_arena *arena);

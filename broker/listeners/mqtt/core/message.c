@@ -208,7 +208,7 @@ bool mqtt_message_decode(struct rt_bytes bytes, struct mqtt_message *message) {
     return rt_reader_done(&r);
 }
 
-struct mqtt_message mqtt_message_at(struct rt_bytes bytes) {
+struct mqtt_message mqtt_message_decode_valid(struct rt_bytes bytes) {
     struct mqtt_message message;
     const bool is_whole = mqtt_message_decode(bytes, &message);
     assert(is_whole);

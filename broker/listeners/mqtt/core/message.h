@@ -54,6 +54,6 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message);
 // Like mqtt_message_read, for bytes that are exactly one message. Returns false if they are not.
 bool mqtt_message_decode(struct rt_bytes bytes, struct mqtt_message *message);
 // Like mqtt_message_decode, for bytes that this process has written or has decoded before.
-struct mqtt_message mqtt_message_at(struct rt_bytes bytes);
+struct mqtt_message mqtt_message_decode_valid(struct rt_bytes bytes);
 
 #endif

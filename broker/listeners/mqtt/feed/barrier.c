@@ -35,7 +35,7 @@ void mqtt_feed_wait_abandon(struct mqtt_feed_wait *wait) {
 }
 
 // Puts the barrier into the list for its state.
-static void barrier_file(struct mqtt_barrier *barrier) {
+static void barrier_enqueue(struct mqtt_barrier *barrier) {
     struct mqtt_feed *feed = barrier->feed;
     rt_list_remove(&barrier->link);
     if (!feed->watch.rules) return rt_list_push_back(&feed->early, &barrier->link);
@@ -43,7 +43,7 @@ static void barrier_file(struct mqtt_barrier *barrier) {
     if (!barrier->open_count) rt_flush_later(feed->shard->loop, &feed->completion);
 }
 
-static void due_complete(struct rt_flush *flush) {
+static void due_barriers_complete(struct rt_flush *flush) {
     struct mqtt_feed *feed = rt_container_of(flush, struct mqtt_feed, completion);
     struct rt_list due;
     rt_list_init(&due);
@@ -61,7 +61,7 @@ void mqtt_barriers_init(struct mqtt_feed *feed) {
     rt_list_init(&feed->early);
     rt_list_init(&feed->waiting);
     rt_list_init(&feed->due);
-    rt_flush_init(&feed->completion, due_complete, "mqtt.barriers");
+    rt_flush_init(&feed->completion, due_barriers_complete, "mqtt.barriers");
 }
 
 // The features that wait for barriers have closed before the feed.
@@ -96,7 +96,7 @@ void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic) {
         topic->is_round_open = false;
         for (struct rt_list *node; (node = rt_list_pop_front(&topic->in_round));) {
             struct mqtt_barrier *barrier = rt_container_of(node, struct goal, link)->barrier;
-            if (--barrier->open_count == 0) barrier_file(barrier);
+            if (--barrier->open_count == 0) barrier_enqueue(barrier);
         }
         if (rt_list_is_empty(&topic->before_round)) return;
         round_begin(topic);
@@ -147,7 +147,7 @@ static void barrier_begin(struct mqtt_barrier *barrier, const struct rt_bytes *f
     for (struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next) {
         if (feed->watch.rules && can_match(topic, filters, count)) goal_add(barrier, topic);
     }
-    barrier_file(barrier);
+    barrier_enqueue(barrier);
 }
 
 void mqtt_barriers_begin_early(struct mqtt_feed *feed) {
@@ -215,7 +215,7 @@ void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions
         if (!tap) return barrier_begin(barrier, NULL, 0);
         goal_add(barrier, tap->topic);
     }
-    barrier_file(barrier);
+    barrier_enqueue(barrier);
 }
 
 bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,

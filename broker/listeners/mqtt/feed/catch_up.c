@@ -122,8 +122,8 @@ static void answering_free(struct answering *self) {
 }
 
 // Replies only after a write to the log, so that a former owner of the shard cannot reply.
-static void confirm(struct mqtt_shard *shard, struct broker_remote_request *request) {
-    mqtt_shard_touch(shard);
+static void request_confirm(struct mqtt_shard *shard, struct broker_remote_request *request) {
+    mqtt_shard_open_batch(shard);
     mqtt_shard_answer(shard, request, RT_BYTES(NULL, 0));
 }
 
@@ -133,7 +133,7 @@ static bool has_passed(const struct mqtt_tap *tap, struct mqtt_position end) {
 
 // Finds the partitions in which an open transaction hides entries. Topics that only Pulsar's
 // clients write to are skipped, so that their transactions hold up no device.
-static void hidden_find(struct answering *self) {
+static void hidden_ends_find(struct answering *self) {
     const struct mqtt_tap *tap = self->feed->by_source;
     self->hidden = rt_alloc_zero(HASH_CNT(sourced, tap) + 1, sizeof(*self->hidden));
     for (; tap; tap = tap->sourced.next) {
@@ -146,7 +146,7 @@ static void hidden_find(struct answering *self) {
 
 static void on_barrier(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, barrier);
-    if (!self->hidden) hidden_find(self);
+    if (!self->hidden) hidden_ends_find(self);
     for (; self->hidden_count; self->hidden_count--) {
         const struct hidden_end *last = &self->hidden[self->hidden_count - 1];
         struct mqtt_tap *tap = NULL;
@@ -154,7 +154,7 @@ static void on_barrier(struct mqtt_feed_wait *wait) {
         if (!has_passed(tap, last->end))
             return rt_timer_after(&self->pause, mqtt_retry_ns(self->pause_count++));
     }
-    confirm(self->feed->shard, self->request);
+    request_confirm(self->feed->shard, self->request);
     answering_free(self);
 }
 
@@ -173,7 +173,7 @@ void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct
                          struct broker_remote_request *request) {
     struct mqtt_feed *feed = NULL;
     HASH_FIND(hh, feeds->by_space, space.data, space.size, feed);
-    if (!feed) return confirm(feeds->shard, request);
+    if (!feed) return request_confirm(feeds->shard, request);
     if (!feed->watch.rules || mqtt_rules_digest(feed->watch.rules) != rt_read_be32(r))
         return refuse(request, "The shard has other rules");
     while (rt_reader_left(r)) {

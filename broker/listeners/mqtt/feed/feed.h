@@ -21,7 +21,7 @@ struct mqtt_feed;  // the feed of one namespace for one shard; it lives as long 
 void mqtt_feeds_open_loop(struct mqtt_server *server);
 // Returns the feed of `space`, a valid "tenant/namespace", which the shard follows from now on. May
 // also be called during a replay.
-struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space);
+struct mqtt_feed *mqtt_feed_ensure(struct mqtt_shard *shard, struct rt_bytes space);
 
 // OFFERS
 

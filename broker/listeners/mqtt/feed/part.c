@@ -12,7 +12,8 @@ static struct mqtt_feeds *feeds_of(const struct mqtt_shard *shard) {
 static rt_err topic_apply(struct mqtt_feeds *feeds, uint64_t number, struct rt_reader *r) {
     const struct rt_bytes space = mqtt_text_read(r), name = mqtt_text_read(r);
     if (!rt_reader_done(r) || !number || !broker_namespace_is_valid(space)) return RT_ECORRUPT;
-    struct mqtt_feed_topic *topic = mqtt_feed_topic_of(mqtt_feed_of(feeds->shard, space), name);
+    struct mqtt_feed_topic *topic =
+        mqtt_feed_topic_ensure(mqtt_feed_ensure(feeds->shard, space), name);
     if (!topic || topic->number) return RT_ECORRUPT;
     topic->number = number;
     topic->was_resolved |= !feeds->shard->is_serving;
@@ -27,7 +28,7 @@ static rt_err position_apply(struct mqtt_feed_topic *topic, struct rt_reader *r)
     mqtt_position_read(r, &position);
     mqtt_position_read(r, &floor);
     if (!rt_reader_done(r)) return RT_ECORRUPT;
-    struct mqtt_tap *tap = mqtt_tap_of(topic, partition);
+    struct mqtt_tap *tap = mqtt_tap_ensure(topic, partition);
     tap->position = position;
     tap->floor = floor;
     tap->has_position = true;
@@ -56,7 +57,7 @@ static bool feeds_write_images(void *state, bool is_first_step) {
     return true;
 }
 
-static void feeds_seal(void *state) {
+static void positions_record(void *state) {
     mqtt_feeds_record_positions(state);
 }
 
@@ -73,7 +74,7 @@ static void feeds_serve(void *state, struct broker_remote_request *request) {
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(space))
         return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     if (!name.size) return mqtt_catch_up_serve(feeds, space, &r, request);
-    mqtt_feed_remind(mqtt_feed_of(feeds->shard, space), name, partition, is_leaving);
+    mqtt_feed_remind(mqtt_feed_ensure(feeds->shard, space), name, partition, is_leaving);
     broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
 }
 
@@ -106,7 +107,7 @@ void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable) {
     feed->is_pausable = is_pausable;
 }
 
-static void feeds_stored(void *state) {
+static void on_feeds_stored(void *state) {
     mqtt_feeds_wake_stalled(state);
 }
 
@@ -125,7 +126,7 @@ static void feeds_start(void *state) {
     struct mqtt_feeds *feeds = state;
     const struct mqtt_endpoints *endpoints = feeds->shard->shards->server->endpoints;
     for (size_t i = 0; i < endpoints->count; i++)
-        mqtt_feed_of(feeds->shard, rt_bytes_of(endpoints->items[i].space));
+        mqtt_feed_ensure(feeds->shard, rt_bytes_of(endpoints->items[i].space));
     for (struct mqtt_feed *feed = feeds->by_space; feed; feed = feed->hh.next)
         mqtt_feed_start(feed);
 }
@@ -141,8 +142,8 @@ const struct mqtt_part_kind mqtt_part_feed = {.open = feeds_open,
                                               .apply = feeds_apply,
                                               .start = feeds_start,
                                               .write_images = feeds_write_images,
-                                              .seal = feeds_seal,
-                                              .stored = feeds_stored,
+                                              .seal = positions_record,
+                                              .stored = on_feeds_stored,
                                               .serve = feeds_serve,
                                               .close = feeds_close};
 

@@ -10,21 +10,21 @@ static void report_soon(struct mqtt_tap *tap) {
         rt_timer_after(&tap->report.timer, REPORT_GAP_MS * RT_NS_PER_MS);
 }
 
-void mqtt_tap_report_now(struct mqtt_tap *tap) {
+void mqtt_tap_schedule_report(struct mqtt_tap *tap) {
     tap->is_dormant = false;
     if (tap->report.failures && rt_timer_is_armed(&tap->report.timer)) return;
     rt_timer_after(&tap->report.timer,
                    tap->report.failures ? mqtt_retry_ns(tap->report.failures - 1) : 0);
 }
 
-void mqtt_tap_note_move(struct mqtt_tap *tap) {
+void mqtt_tap_mark_moved(struct mqtt_tap *tap) {
     if (!rt_list_is_linked(&tap->moved_link))
         rt_list_push_back(&tap->feed->feeds->moved, &tap->moved_link);
     report_soon(tap);
 }
 
 // Logs only after QUIET_FAILURES failures, since a topic that moves fails a few attempts.
-void mqtt_tap_note_failure(struct mqtt_tap *tap, const char *why, unsigned failures) {
+void mqtt_tap_record_failure(struct mqtt_tap *tap, const char *why, unsigned failures) {
     rt_buf_clear(&tap->failure);
     rt_buf_append(&tap->failure, RT_BYTES(why, strlen(why) + 1));
     if (failures == QUIET_FAILURES &&
@@ -70,8 +70,8 @@ static bool topic_lacks_positions(const struct mqtt_feed_topic *topic) {
 }
 
 static void position_record(struct mqtt_tap *tap) {
-    mqtt_tap_report_now(tap);
-    mqtt_tap_note_move(tap);
+    mqtt_tap_schedule_report(tap);
+    mqtt_tap_mark_moved(tap);
 }
 
 // Records the tap's first position. The tap neither reads nor counts as held before the next
@@ -93,7 +93,7 @@ static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *
     }
 }
 
-static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
+static void on_hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
     struct mqtt_tap_report *report = &tap->report;
     if (!report->version || tap->is_held == report->is_leaving) mqtt_feed_notify(tap->feed);
     tap->is_held = !report->is_leaving;
@@ -105,7 +105,7 @@ static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *an
     if (answer->is_next_silent || report->is_leaving) report_soon(tap);
 }
 
-static void hold_missed(struct mqtt_tap *tap) {
+static void on_hold_failed(struct mqtt_tap *tap) {
     struct mqtt_tap_report *report = &tap->report;
     tap->is_held = false;
     report->version = 0;
@@ -127,16 +127,16 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
     report->is_busy = false;
     if (refusal || !broker_hold_answer_decode(bytes, &answer)) {
         rt_timer_after(&report->timer, mqtt_retry_ns(report->failures++));
-        return mqtt_tap_note_failure(tap, refusal ? refusal->why : "The answer is not understood",
-                                     report->failures);
+        return mqtt_tap_record_failure(tap, refusal ? refusal->why : "The answer is not understood",
+                                       report->failures);
     }
     if (answer.ticket || (answer.exists && (!tap->has_position || !tap->topic->number)))
         hold_prepare(tap, &answer);
     else if (answer.exists)
-        hold_found(tap, &answer);
+        on_hold_found(tap, &answer);
     else
-        hold_missed(tap);
-    if (report->is_urgent) mqtt_tap_report_now(tap);
+        on_hold_failed(tap);
+    if (report->is_urgent) mqtt_tap_schedule_report(tap);
     mqtt_tap_step_later(tap);
 }
 
@@ -188,8 +188,8 @@ static void report_begin(struct rt_timer *timer) {
     tap->is_held &= !report->is_leaving;
     report_encode(tap);
     mqtt_feeds_record_positions(tap->feed->feeds);
-    mqtt_shard_touch(tap->feed->shard);
-    mqtt_shard_wait(tap->feed->shard, &report->waiter, on_stored);
+    mqtt_shard_open_batch(tap->feed->shard);
+    mqtt_shard_wait_stored(tap->feed->shard, &report->waiter, on_stored);
 }
 
 // The history of a topic that a new rule names is not sent to devices, but all messages of a

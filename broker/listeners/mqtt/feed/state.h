@@ -159,12 +159,13 @@ int32_t mqtt_partition_read(struct rt_reader *r);
 // reports.c
 void mqtt_tap_report_init(struct mqtt_tap *tap);
 void mqtt_tap_report_fini(struct mqtt_tap *tap);
-void mqtt_tap_report_now(struct mqtt_tap *tap);  // also wakes a dormant tap
-void mqtt_tap_note_move(struct mqtt_tap *tap);
-void mqtt_tap_note_failure(struct mqtt_tap *tap, const char *why, unsigned failures);
+void mqtt_tap_schedule_report(struct mqtt_tap *tap);  // also wakes a dormant tap
+void mqtt_tap_mark_moved(struct mqtt_tap *tap);
+void mqtt_tap_record_failure(struct mqtt_tap *tap, const char *why, unsigned failures);
 
 // tap.c
-struct mqtt_tap *mqtt_tap_of(struct mqtt_feed_topic *topic, int32_t partition);  // dormant if new
+struct mqtt_tap *mqtt_tap_ensure(struct mqtt_feed_topic *topic,
+                                 int32_t partition);  // dormant if new
 void mqtt_tap_free(struct mqtt_tap *tap);
 void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds);
 
@@ -176,7 +177,7 @@ void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic);
 
 // topics.c
 // Returns NULL for an invalid name.
-struct mqtt_feed_topic *mqtt_feed_topic_of(struct mqtt_feed *feed, struct rt_bytes name);
+struct mqtt_feed_topic *mqtt_feed_topic_ensure(struct mqtt_feed *feed, struct rt_bytes name);
 void mqtt_feed_topic_free(struct mqtt_feed_topic *topic);
 void mqtt_feed_start(struct mqtt_feed *feed);  // harmless if it has started
 void mqtt_feed_free(struct mqtt_feed *feed);

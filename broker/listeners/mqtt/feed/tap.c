@@ -77,7 +77,7 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
     mqtt_conversion_fini(&conversion);
 }
 
-static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
+static void item_process(struct mqtt_tap *tap, const struct mqtt_item *item) {
     bool is_new = is_after(item->position, tap->position);
     if (is_new) tap->position = item->position;
     if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, item, &item->message);
@@ -88,7 +88,7 @@ static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
 
 static bool is_stalled(const struct mqtt_feed *feed) {
     return feed->is_blocked || (feed->feeds->is_paused && feed->is_pausable) ||
-           mqtt_shard_is_pressed(feed->shard);
+           mqtt_shard_is_backlogged(feed->shard);
 }
 
 void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
@@ -102,7 +102,7 @@ void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
 
 // Puts the tap into the stalled list. One that got no item goes to the front, so that a busy tap
 // cannot starve it.
-static void stall(struct mqtt_tap *tap, bool has_taken) {
+static void stalled_enqueue(struct mqtt_tap *tap, bool has_taken) {
     struct rt_list *stalled = &tap->feed->feeds->stalled;
     rt_list_remove(&tap->stalled_link);
     (has_taken ? rt_list_push_back : rt_list_push_front)(stalled, &tap->stalled_link);
@@ -133,10 +133,10 @@ static void turn_await(struct mqtt_tap *tap) {
 }
 
 // Returns whether the page is finished. Otherwise the tap goes on later.
-static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
+static bool items_process(struct mqtt_tap *tap, const struct mqtt_page *page) {
     for (size_t taken = 0; tap->next_item < page->count; taken++) {
         if (is_stalled(tap->feed)) {
-            stall(tap, taken > 0);
+            stalled_enqueue(tap, taken > 0);
             return false;
         }
         if (taken && (taken == ITEMS_PER_STEP || must_yield(tap->feed))) {
@@ -144,7 +144,7 @@ static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
             return false;
         }
         if (item_awaits_memory(tap, &page->items[tap->next_item])) return false;
-        item_take(tap, &page->items[tap->next_item++]);
+        item_process(tap, &page->items[tap->next_item++]);
     }
     return true;
 }
@@ -172,7 +172,7 @@ static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
 }
 
 // A partition that cannot be read does not count as behind: it would not help to slow devices down.
-static void lag_note(struct mqtt_tap *tap, bool is_at_end) {
+static void lag_update(struct mqtt_tap *tap, bool is_at_end) {
     if (is_at_end || !tap->behind_since_ns) tap->behind_since_ns = is_at_end ? 0 : now_ns(tap);
     bool is_behind = !is_at_end && !tap->failures && tap->topic->is_written &&
                      now_ns(tap) - tap->behind_since_ns > BEHIND_MS * RT_NS_PER_MS;
@@ -188,16 +188,16 @@ static void reading_stop(struct mqtt_tap *tap) {
     tap->goal = (struct mqtt_tap_goal){.reached_end = {-1, -1, 0}};
     tap->next_item = 0;
     chunks_drop(tap);
-    lag_note(tap, true);
+    lag_update(tap, true);
 }
 
 // Pauses reading and sends a report, which finds out whether the partition still exists, and tells
 // a new owner the position.
 static void reading_fail(struct mqtt_tap *tap, const char *why) {
     rt_timer_after(&tap->pause, mqtt_retry_ns(tap->failures++));
-    mqtt_tap_note_failure(tap, why, tap->failures);
-    if (!tap->is_dormant) mqtt_tap_report_now(tap);
-    lag_note(tap, false);
+    mqtt_tap_record_failure(tap, why, tap->failures);
+    if (!tap->is_dormant) mqtt_tap_schedule_report(tap);
+    lag_update(tap, false);
 }
 
 static void page_fail(struct mqtt_tap *tap, const struct mqtt_page *page) {
@@ -252,7 +252,7 @@ static void on_probed(struct broker_fetch *probe, const struct broker_refusal *r
     mqtt_tap_step_later(tap);
 }
 
-static void goal_find(struct mqtt_tap *tap) {
+static void end_probe_start(struct mqtt_tap *tap) {
     const struct mqtt_feed_topic *topic = tap->topic;
     struct mqtt_tap_goal *goal = &tap->goal;
     bool is_wanted = tap->round < topic->round || tap->lacks_inherited;
@@ -282,29 +282,30 @@ static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
     tap->next_item = tap->failures = tap->misses = 0;
     if (!tap->report.failures) rt_buf_fini(&tap->failure);
     floor_raise(tap, page->is_at_end);
-    lag_note(tap, page->is_at_end);
+    lag_update(tap, page->is_at_end);
     if (tap->goal.is_set && page->is_at_end && page->serial >= tap->goal.serial) goal_reach(tap);
     mqtt_page_release(&tap->reader);
     if (is_throttled) rt_timer_after(&tap->pause, mqtt_retry_ns(0));
 }
 
 // After a failure the fetch does not wait, so that its success is known at once.
-static const struct mqtt_page *page_of(struct mqtt_tap *tap) {
+static const struct mqtt_page *page_fetch(struct mqtt_tap *tap) {
     if (rt_timer_is_armed(&tap->pause) || tap->lacks_inherited) return NULL;
     return mqtt_page_get(&tap->reader, tap->feed->watch.rules,
                          tap->goal.is_set || tap->behind_since_ns);
 }
 
-static void page_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
+static void page_process(struct mqtt_tap *tap, const struct mqtt_page *page) {
     const struct mqtt_position position = tap->position, floor = tap->floor;
-    bool is_finished = items_take(tap, page);
+    bool is_finished = items_process(tap, page);
     if (is_finished) page_finish(tap, page);
-    if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_note_move(tap);
+    if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_mark_moved(tap);
     goal_check(tap);
-    if (is_finished && (page_of(tap) || tap->round < tap->topic->round)) mqtt_tap_step_later(tap);
+    if (is_finished && (page_fetch(tap) || tap->round < tap->topic->round))
+        mqtt_tap_step_later(tap);
 }
 
-static void tap_step(struct rt_flush *flush) {
+static void tap_advance(struct rt_flush *flush) {
     struct mqtt_tap *tap = rt_container_of(flush, struct mqtt_tap, step);
     struct mqtt_feed *feed = tap->feed;
     if (!tap->report.version || !tap->has_position) return reading_stop(tap);
@@ -314,23 +315,23 @@ static void tap_step(struct rt_flush *flush) {
         mqtt_page_reader_open(&tap->reader, feed->shard->shards, feed->space,
                               rt_buf_bytes(&tap->name));
     }
-    goal_find(tap);
+    end_probe_start(tap);
     if (rt_account_is_waiting(&tap->turn)) return;
     if (!rt_account_work_begin(feed->account, feed->shard->loop)) return turn_await(tap);
-    const struct mqtt_page *page = page_of(tap);
-    if (page) (page->failure ? page_fail : page_take)(tap, page);
+    const struct mqtt_page *page = page_fetch(tap);
+    if (page) (page->failure ? page_fail : page_process)(tap, page);
     rt_account_work_end(feed->account, feed->shard->loop);
 }
 
 static void on_turn(struct rt_account_wait *turn) {
-    tap_step(&rt_container_of(turn, struct mqtt_tap, turn)->step);
+    tap_advance(&rt_container_of(turn, struct mqtt_tap, turn)->step);
 }
 
 static void on_pause_end(struct rt_timer *timer) {
     mqtt_tap_step_later(rt_container_of(timer, struct mqtt_tap, pause));
 }
 
-struct mqtt_tap *mqtt_tap_of(struct mqtt_feed_topic *topic, int32_t partition) {
+struct mqtt_tap *mqtt_tap_ensure(struct mqtt_feed_topic *topic, int32_t partition) {
     struct mqtt_feed *feed = topic->feed;
     struct mqtt_tap *tap = NULL;
     HASH_FIND(hh, topic->taps, &partition, sizeof(partition), tap);
@@ -346,7 +347,7 @@ struct mqtt_tap *mqtt_tap_of(struct mqtt_feed_topic *topic, int32_t partition) {
     tap->source = rt_siphash(0, 0, rt_buf_bytes(&tap->name));
     rt_list_init(&tap->moved_link);
     rt_list_init(&tap->stalled_link);
-    rt_flush_init(&tap->step, tap_step, "mqtt.feed");
+    rt_flush_init(&tap->step, tap_advance, "mqtt.feed");
     rt_timer_init(&tap->pause, feed->shard->loop, on_pause_end, "mqtt.feed_pause");
     mqtt_tap_report_init(tap);
     HASH_ADD(hh, topic->taps, partition, sizeof(partition), tap);

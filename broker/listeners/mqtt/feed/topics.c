@@ -9,13 +9,13 @@
 
 static void taps_report(struct mqtt_feed_topic *topic) {
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
-        if (!tap->is_dormant) mqtt_tap_report_now(tap);
+        if (!tap->is_dormant) mqtt_tap_schedule_report(tap);
     }
 }
 
 static struct mqtt_tap *tap_wake(struct mqtt_feed_topic *topic, int32_t partition) {
-    struct mqtt_tap *tap = mqtt_tap_of(topic, partition);
-    if (tap->is_dormant) mqtt_tap_report_now(tap);
+    struct mqtt_tap *tap = mqtt_tap_ensure(topic, partition);
+    if (tap->is_dormant) mqtt_tap_schedule_report(tap);
     return tap;
 }
 
@@ -29,7 +29,7 @@ static void on_partitions(struct mqtt_partitions *partitions) {
     topic->was_resolved |= topic->is_read;
 }
 
-static void topic_step(struct rt_flush *flush) {
+static void topic_advance(struct rt_flush *flush) {
     struct mqtt_feed_topic *topic = rt_container_of(flush, struct mqtt_feed_topic, step);
     bool is_leaving = !topic->is_read && !topic->uses;
     if (!topic->feed->watch.rules) return;
@@ -55,7 +55,7 @@ static struct mqtt_feed_topic *topic_find(const struct mqtt_feed *feed, struct r
     return topic;
 }
 
-struct mqtt_feed_topic *mqtt_feed_topic_of(struct mqtt_feed *feed, struct rt_bytes name) {
+struct mqtt_feed_topic *mqtt_feed_topic_ensure(struct mqtt_feed *feed, struct rt_bytes name) {
     struct mqtt_feed_topic *topic = topic_find(feed, name);
     if (topic) return topic;
     topic = RT_NEW(struct mqtt_feed_topic);
@@ -67,7 +67,7 @@ struct mqtt_feed_topic *mqtt_feed_topic_of(struct mqtt_feed *feed, struct rt_byt
     topic->feed = feed;
     rt_list_init(&topic->in_round);
     rt_list_init(&topic->before_round);
-    rt_flush_init(&topic->step, topic_step, "mqtt.feed_topic");
+    rt_flush_init(&topic->step, topic_advance, "mqtt.feed_topic");
     HASH_ADD_KEYPTR(hh, feed->topics, topic->partitions.name.full.data, name.size, topic);
     return topic;
 }
@@ -88,9 +88,9 @@ void mqtt_feed_topic_free(struct mqtt_feed_topic *topic) {
 void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
                       bool is_leaving) {
     struct mqtt_feed_topic *topic =
-        is_leaving ? mqtt_feed_topic_of(feed, name) : topic_find(feed, name);
+        is_leaving ? mqtt_feed_topic_ensure(feed, name) : topic_find(feed, name);
     if (!topic) return;
-    mqtt_tap_report_now(mqtt_tap_of(topic, partition));
+    mqtt_tap_schedule_report(mqtt_tap_ensure(topic, partition));
     mqtt_topic_step_later(topic);
 }
 
@@ -107,7 +107,7 @@ void mqtt_feed_topic_unuse(struct mqtt_feed_topic *topic) {
 
 // Returns false until the tap knows the inherited end. A message stored before that would count as
 // an earlier owner's, and would not be delivered with QoS 0.
-bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition) {
+bool mqtt_feed_topic_ensure_held(struct mqtt_feed_topic *topic, int32_t partition) {
     const struct mqtt_tap *tap = tap_wake(topic, partition);
     return tap->is_held && !tap->lacks_inherited;
 }
@@ -126,7 +126,7 @@ static void topic_configure(struct mqtt_feed_topic *topic, const struct mqtt_dat
     topic->partitions.creates = topic->is_read && listed->may_create && !topic->number;
     if (topic->is_read && !was_read) mqtt_partitions_refresh(&topic->partitions);
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
-        if (!tap->report.version) mqtt_tap_report_now(tap);
+        if (!tap->report.version) mqtt_tap_schedule_report(tap);
     }
     mqtt_topic_step_later(topic);
 }
@@ -136,7 +136,7 @@ static void on_rules(struct mqtt_rules_watch *watch) {
     size_t count = 0;
     const struct mqtt_data_topic *listed = mqtt_rules_topics(watch->rules, &count);
     for (size_t i = 0; i < count; i++) {
-        if (listed[i].is_read) mqtt_feed_topic_of(feed, listed[i].name);
+        if (listed[i].is_read) mqtt_feed_topic_ensure(feed, listed[i].name);
     }
     for (struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next)
         topic_configure(topic, mqtt_rules_find_topic(watch->rules, topic->partitions.name.full));
@@ -152,7 +152,7 @@ void mqtt_feed_start(struct mqtt_feed *feed) {
     mqtt_rules_watch_start(&feed->watch, feed->shard->shards->service, feed->space, on_rules);
 }
 
-struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space) {
+struct mqtt_feed *mqtt_feed_ensure(struct mqtt_shard *shard, struct rt_bytes space) {
     struct mqtt_feeds *feeds = shard->parts[MQTT_PART_FEED];
     struct mqtt_feed *feed = NULL;
     HASH_FIND(hh, feeds->by_space, space.data, space.size, feed);

@@ -28,7 +28,7 @@ void mqtt_feed_observe(struct mqtt_feed *feed, enum mqtt_feed_observer observer,
 struct mqtt_feed_topic *mqtt_feed_topic_use(struct mqtt_feed *feed, struct rt_bytes name);
 void mqtt_feed_topic_unuse(struct mqtt_feed_topic *topic);
 // Whether the partition keeps new messages for all shards. If not, the feed arranges that it will.
-bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition);
+bool mqtt_feed_topic_ensure_held(struct mqtt_feed_topic *topic, int32_t partition);
 
 // SHARED GROUPS
 

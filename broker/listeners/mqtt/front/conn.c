@@ -23,7 +23,7 @@ static bool waits_for_server(const struct mqtt_conn *conn) {
 
 // A full output socket alone does not stop the reading, since a slow device still pings and
 // publishes.
-bool mqtt_conn_takes_packets(const struct mqtt_conn *conn) {
+bool mqtt_conn_accepts_packets(const struct mqtt_conn *conn) {
     if (conn->state != MQTT_CONN_OPEN && conn->state != MQTT_CONN_NEW) return false;
     return !waits_for_server(conn) && conn->unread_bytes < UNREAD_BYTES_MAX;
 }
@@ -57,7 +57,7 @@ static uint64_t deadline_of(const struct mqtt_conn *conn) {
 static bool reads_stream(const struct mqtt_conn *conn) {
     if (conn->state > MQTT_CONN_OPEN) return true;
     if (conn->has_backlog) return false;
-    return conn->state == MQTT_CONN_AWAITS_LOGIN || mqtt_conn_takes_packets(conn);
+    return conn->state == MQTT_CONN_AWAITS_LOGIN || mqtt_conn_accepts_packets(conn);
 }
 
 static uint64_t output_check_ns(const struct mqtt_conn *conn) {
@@ -66,9 +66,9 @@ static uint64_t output_check_ns(const struct mqtt_conn *conn) {
     return now_ns + gap_ns - (now_ns - conn->output_ns) % gap_ns;
 }
 
-void mqtt_conn_steer(struct mqtt_conn *conn) {
+void mqtt_conn_rearm(struct mqtt_conn *conn) {
     uint64_t deadline_ns =
-        conn->has_backlog && mqtt_conn_takes_packets(conn) ? 0 : deadline_of(conn);
+        conn->has_backlog && mqtt_conn_accepts_packets(conn) ? 0 : deadline_of(conn);
     if (conn->watches_output && output_check_ns(conn) < deadline_ns)
         deadline_ns = output_check_ns(conn);
     broker_net_conn_set_reading(&conn->net, reads_stream(conn));
@@ -76,34 +76,34 @@ void mqtt_conn_steer(struct mqtt_conn *conn) {
     rt_timer_at(&conn->timer, deadline_ns);
 }
 
-void mqtt_conn_become(struct mqtt_conn *conn, enum mqtt_conn_state state) {
+void mqtt_conn_set_state(struct mqtt_conn *conn, enum mqtt_conn_state state) {
     assert(state >= conn->state);
     if (state > MQTT_CONN_OPEN) rt_list_remove(&conn->waiting);
     conn->state = (uint8_t)state;
     conn->since_ns = rt_loop_now(conn->front->loop);
-    mqtt_conn_steer(conn);
+    mqtt_conn_rearm(conn);
 }
 
 static void stream_finish(struct mqtt_conn *conn) {
     rt_conn_finish(&conn->net.stream);
-    mqtt_conn_become(conn, MQTT_CONN_CLOSING);
+    mqtt_conn_set_state(conn, MQTT_CONN_CLOSING);
 }
 
-static void open_time_out(struct mqtt_conn *conn) {
-    if (mqtt_conn_is_parked(conn)) return mqtt_conn_become(conn, MQTT_CONN_OPEN);
+static void keep_alive_expire(struct mqtt_conn *conn) {
+    if (mqtt_conn_is_parked(conn)) return mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
     mqtt_count(conn->front->server, MQTT_STATISTIC_KEEP_ALIVE_TIMEOUTS, 1);
     mqtt_conn_end(conn, PROTO_MQTT_KEEP_ALIVE_TIMEOUT, NULL);
 }
 
 void mqtt_conn_check_time(struct mqtt_conn *conn) {
-    if (rt_loop_now(conn->front->loop) < deadline_of(conn)) return mqtt_conn_steer(conn);
+    if (rt_loop_now(conn->front->loop) < deadline_of(conn)) return mqtt_conn_rearm(conn);
     switch ((enum mqtt_conn_state)conn->state) {
     case MQTT_CONN_AWAITS_RULES:
     case MQTT_CONN_AWAITS_LOGIN:
     case MQTT_CONN_AWAITS_SESSION:
         return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE,
                              "the rules of the namespace cannot be read");
-    case MQTT_CONN_OPEN: return open_time_out(conn);
+    case MQTT_CONN_OPEN: return keep_alive_expire(conn);
     case MQTT_CONN_FINISHING: return mqtt_conn_end(conn, conn->end_code, conn->end_reason);
     case MQTT_CONN_LINGERING: return stream_finish(conn);
     case MQTT_CONN_NEW:
@@ -135,7 +135,7 @@ void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disco
     conn->channel = NULL;
     if (conn->websocket) mqtt_websocket_send_close(conn);
     if (disconnect->code == PROTO_MQTT_PACKET_TOO_LARGE)
-        return mqtt_conn_become(conn, MQTT_CONN_LINGERING);
+        return mqtt_conn_set_state(conn, MQTT_CONN_LINGERING);
     stream_finish(conn);
 }
 
@@ -171,7 +171,7 @@ void mqtt_conn_finish(struct mqtt_conn *conn, uint8_t code, const char *reason) 
     if (!conn->unanswered) return mqtt_conn_end(conn, code, reason);
     conn->end_code = code;
     conn->end_reason = reason;
-    mqtt_conn_become(conn, MQTT_CONN_FINISHING);
+    mqtt_conn_set_state(conn, MQTT_CONN_FINISHING);
 }
 
 void mqtt_conn_reject(struct mqtt_conn *conn, uint8_t code, const char *reason) {

@@ -4,12 +4,12 @@
 
 #include "broker/listeners/mqtt/front/state.h"
 
-void mqtt_conn_become(struct mqtt_conn *conn, enum mqtt_conn_state state);
+void mqtt_conn_set_state(struct mqtt_conn *conn, enum mqtt_conn_state state);
 // Whether the next packet may be handled now.
-bool mqtt_conn_takes_packets(const struct mqtt_conn *conn);
+bool mqtt_conn_accepts_packets(const struct mqtt_conn *conn);
 // Pauses or resumes the stream, and sets the timer. Called after each change of what the connection
 // waits for.
-void mqtt_conn_steer(struct mqtt_conn *conn);
+void mqtt_conn_rearm(struct mqtt_conn *conn);
 // Called when the timer has fired.
 void mqtt_conn_check_time(struct mqtt_conn *conn);
 

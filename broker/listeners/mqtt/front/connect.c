@@ -30,7 +30,7 @@ static struct rt_bytes optional_bytes(const char *text) {
     return rt_bytes_of(text ? text : "");
 }
 
-static struct proto_mqtt_packet kept_connect(const struct mqtt_conn *conn) {
+static struct proto_mqtt_packet saved_connect_decode(const struct mqtt_conn *conn) {
     struct proto_mqtt_packet packet;
     uint8_t fault =
         proto_mqtt_decode_from_client(rt_buf_bytes(&conn->connect), PROTO_MQTT_NO_VERSION, &packet);
@@ -92,7 +92,7 @@ static void refuse_by_rules(struct mqtt_conn *conn) {
 }
 
 static void session_open(struct mqtt_conn *conn, const struct broker_identity *identity) {
-    const struct proto_mqtt_packet packet = kept_connect(conn);
+    const struct proto_mqtt_packet packet = saved_connect_decode(conn);
     struct mqtt_connect request = request_of(conn, &packet, identity);
     char assigned[ASSIGNED_ID_SIZE];
     conn->has_assigned_id = !request.device.client.size;
@@ -112,15 +112,15 @@ static void session_open(struct mqtt_conn *conn, const struct broker_identity *i
                                       &conn->front->rooms[conn->net.endpoint]->channels, conn);
     if (!conn->channel) return refuse_by_rules(conn);
     rt_buf_fini(&conn->connect);
-    mqtt_conn_become(conn, MQTT_CONN_AWAITS_SESSION);
+    mqtt_conn_set_state(conn, MQTT_CONN_AWAITS_SESSION);
 }
 
 static void auth_method_put(struct rt_writer *w, const struct mqtt_conn *conn) {
     proto_mqtt_put_bytes(w, PROTO_MQTT_AUTH_METHOD, rt_bytes_of(auth_methods[conn->auth_method]));
 }
 
-static void terms_put(struct rt_writer *w, const struct mqtt_conn *conn,
-                      const struct mqtt_connected *connected) {
+static void session_terms_put(struct rt_writer *w, const struct mqtt_conn *conn,
+                              const struct mqtt_connected *connected) {
     if (conn->has_assigned_id)
         proto_mqtt_put_bytes(w, PROTO_MQTT_ASSIGNED_CLIENT_ID,
                              mqtt_channel_device(conn->channel)->client);
@@ -145,7 +145,7 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
         conn->channel = NULL;
         return mqtt_conn_end(conn, connected->code, proto_mqtt_code_text(connected->code));
     }
-    terms_put(&w, conn, connected);
+    session_terms_put(&w, conn, connected);
     size_t required_size = w.written;
     limits_put(&w, conn->front->settings);
     assert(!rt_writer_failed(&w));
@@ -155,7 +155,7 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
     if (!mqtt_output_packet(conn, &connack, w.written - required_size))
         return mqtt_conn_end(conn, PROTO_MQTT_PACKET_TOO_LARGE,
                              "CONNACK exceeds the client's maximum packet size");
-    mqtt_conn_become(conn, MQTT_CONN_OPEN);
+    mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
 }
 
 // LOGINS
@@ -174,8 +174,9 @@ static uint8_t login_refusal(const struct mqtt_conn *conn, rt_err err) {
     if (err != RT_EACCESS)
         return renews || err == RT_EBUSY ? PROTO_MQTT_SERVER_BUSY : PROTO_MQTT_SERVER_UNAVAILABLE;
     mqtt_count(conn->front->server, MQTT_STATISTIC_FAILED_LOGINS, 1);
-    return !renews && kept_connect(conn).connect.has_password ? PROTO_MQTT_BAD_USER_OR_PASSWORD
-                                                              : PROTO_MQTT_NOT_AUTHORIZED;
+    return !renews && saved_connect_decode(conn).connect.has_password
+               ? PROTO_MQTT_BAD_USER_OR_PASSWORD
+               : PROTO_MQTT_NOT_AUTHORIZED;
 }
 
 // Accepts a renewal only with the same roles. The session has stored them, so other roles need a
@@ -192,7 +193,7 @@ static void renewal_accept(struct mqtt_conn *conn, const struct broker_identity 
     struct proto_mqtt_packet auth = {.type = PROTO_MQTT_AUTH,
                                      .properties = RT_BYTES(properties, w.written)};
     (void)mqtt_output_packet(conn, &auth, 0);  // it is smaller than the CONNACK was
-    mqtt_conn_become(conn, MQTT_CONN_OPEN);
+    mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
 }
 
 static void on_login(void *owner, rt_err err, const struct broker_identity *identity,
@@ -235,9 +236,9 @@ void mqtt_connect_apply_rules(struct mqtt_conn *conn) {
     if (conn->state != MQTT_CONN_AWAITS_RULES) return;
     if (!conn->front->server->config->authenticates)
         return session_open(conn, &(struct broker_identity){0});
-    const struct proto_mqtt_packet packet = kept_connect(conn);
+    const struct proto_mqtt_packet packet = saved_connect_decode(conn);
     login_start(conn, &packet);
-    mqtt_conn_become(conn, MQTT_CONN_AWAITS_LOGIN);
+    mqtt_conn_set_state(conn, MQTT_CONN_AWAITS_LOGIN);
 }
 
 // LIMITS
@@ -254,7 +255,7 @@ static bool rate_admits(struct mqtt_front *front) {
     return true;
 }
 
-static void terms_take(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+static void connect_terms_apply(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
     const struct mqtt_settings *settings = conn->front->settings;
     uint16_t longest_s = (uint16_t)settings->keep_alive_max_s;
     uint16_t asked_s = packet->connect.keep_alive_s;
@@ -277,7 +278,7 @@ static void terms_take(struct mqtt_conn *conn, const struct proto_mqtt_packet *p
 
 void mqtt_connect_begin(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet,
                         struct rt_bytes encoded) {
-    terms_take(conn, packet);
+    connect_terms_apply(conn, packet);
     if (conn->net.home->is_stopping)
         return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE, NULL);
     if (conn->net.admission.refusal)
@@ -291,6 +292,6 @@ void mqtt_connect_begin(struct mqtt_conn *conn, const struct proto_mqtt_packet *
         return mqtt_conn_end(conn, PROTO_MQTT_CONNECTION_RATE_EXCEEDED,
                              "more clients connect than geminga.mqttMaxConnectsPerSecond allows");
     rt_buf_append(&conn->connect, encoded);
-    mqtt_conn_become(conn, MQTT_CONN_AWAITS_RULES);
+    mqtt_conn_set_state(conn, MQTT_CONN_AWAITS_RULES);
     if (mqtt_conn_rules(conn)) mqtt_connect_apply_rules(conn);
 }

@@ -88,7 +88,7 @@ void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules) 
         front->rules[i] = mqtt_rules_hold(rules);
         has_changed = true;
     }
-    if (has_changed) broker_net_each(front->home, rules_apply, rules);
+    if (has_changed) broker_net_each_conn(front->home, rules_apply, rules);
 }
 
 void mqtt_front_close(struct mqtt_server *server) {

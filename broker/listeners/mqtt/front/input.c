@@ -94,7 +94,7 @@ static bool packet_may_begin(struct mqtt_conn *conn, uint8_t type, size_t handle
 
 // Handles the complete packets, and returns the remaining bytes, which the caller keeps.
 static struct rt_bytes packets_handle(struct mqtt_conn *conn, struct rt_bytes bytes) {
-    for (size_t handled = 0; bytes.size && mqtt_conn_takes_packets(conn); handled++) {
+    for (size_t handled = 0; bytes.size && mqtt_conn_accepts_packets(conn); handled++) {
         size_t size = packet_measure(conn, bytes);
         if (size > bytes.size && size >= RESERVED_MIN && conn->state == MQTT_CONN_OPEN)
             (void)mqtt_room_reserve(conn, size);
@@ -106,7 +106,7 @@ static struct rt_bytes packets_handle(struct mqtt_conn *conn, struct rt_bytes by
         bytes = rt_bytes_skip(bytes, size);
     }
     if (conn->state > MQTT_CONN_OPEN) bytes.size = 0;
-    conn->has_backlog = bytes.size && !mqtt_conn_takes_packets(conn);
+    conn->has_backlog = bytes.size && !mqtt_conn_accepts_packets(conn);
     return bytes;
 }
 
@@ -133,24 +133,24 @@ static size_t bytes_before_login(const struct mqtt_conn *conn) {
 
 // Updates the memory charges after input. A connection that still takes packets leaves its timer as
 // it is.
-static void input_settle(struct mqtt_conn *conn) {
+static void on_input_handled(struct mqtt_conn *conn) {
     if (rt_conn_awaits_login(&conn->net.stream))
         rt_conn_login_charge(&conn->net.stream, bytes_before_login(conn));
     else
         mqtt_room_charge_input(conn);
     if (conn->has_left && !conn->has_backlog) lost_conn_leave(conn);
-    if (!mqtt_conn_takes_packets(conn)) mqtt_conn_steer(conn);
+    if (!mqtt_conn_accepts_packets(conn)) mqtt_conn_rearm(conn);
 }
 
 void mqtt_input_continue(struct mqtt_conn *conn) {
     kept_packets_handle(conn);
-    input_settle(conn);
+    on_input_handled(conn);
 }
 
 void mqtt_input_resume(struct mqtt_conn *conn) {
     conn->since_ns = rt_loop_now(conn->front->loop);
     mqtt_input_continue(conn);
-    mqtt_conn_steer(conn);
+    mqtt_conn_rearm(conn);
 }
 
 static void websocket_feed(struct mqtt_conn *conn, struct rt_bytes bytes) {
@@ -173,7 +173,7 @@ void mqtt_input_feed(struct mqtt_conn *conn, struct rt_bytes bytes) {
     }
     struct rt_bytes rest = packets_handle(conn, bytes);
     if (rest.size) mqtt_conn_keep(conn, rest);
-    input_settle(conn);
+    on_input_handled(conn);
 }
 
 void mqtt_input_end(struct mqtt_conn *conn) {

@@ -68,7 +68,7 @@ static void publish_send(struct mqtt_conn *conn, const struct proto_mqtt_deliver
 }
 
 // The first names that a device gets keep their aliases.
-static void alias_use(struct mqtt_conn *conn, struct proto_mqtt_delivery *publish) {
+static void topic_alias_apply(struct mqtt_conn *conn, struct proto_mqtt_delivery *publish) {
     if (publish->topic.size > ALIASED_NAME_MAX) return;
     uint16_t alias = mqtt_aliases_find(conn->aliases_out, publish->topic);
     if (alias > conn->aliases_out_max || alias > ALIASES_MAX) return;
@@ -115,7 +115,7 @@ bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *de
         return false;
     }
     if (conn->aliases_out_max && size + ALIAS_GROWTH_MAX <= conn->packet_size_max) {
-        alias_use(conn, &publish);
+        topic_alias_apply(conn, &publish);
         size = proto_mqtt_delivery_size(&publish, conn->version);
     }
     publish_send(conn, &publish, size);

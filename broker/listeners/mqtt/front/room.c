@@ -28,16 +28,17 @@ static struct mqtt_room *room_of(const struct mqtt_conn *conn) {
 
 // ROOM
 
-static bool is_within(const struct mqtt_room *room, size_t bytes) {
+static bool fits_memory_limit(const struct mqtt_room *room, size_t bytes) {
     const struct rt_budget *budget = room->input.budget;
     if (bytes <= room->assured_bytes) return true;
     return !rt_budget_is_scarce(budget) &&
            bytes < rt_budget_room(budget) / ROOM_DIVISOR / room->front->server->count;
 }
 
-static bool has_room(const struct mqtt_room *room, enum mqtt_wait reason) {
-    if (reason == MQTT_WAITS_TO_REQUEST) return is_within(room, room->channels.requests.bytes);
-    return reason == MQTT_WAITS_FOR_TURN || is_within(room, room->reserved_bytes);
+static bool has_memory(const struct mqtt_room *room, enum mqtt_wait reason) {
+    if (reason == MQTT_WAITS_TO_REQUEST)
+        return fits_memory_limit(room, room->channels.requests.bytes);
+    return reason == MQTT_WAITS_FOR_TURN || fits_memory_limit(room, room->reserved_bytes);
 }
 
 void mqtt_room_end_reservation(struct mqtt_conn *conn) {
@@ -92,7 +93,7 @@ static bool is_older(const struct mqtt_conn *conn, uint64_t age_ms) {
     return rt_loop_now(conn->front->loop) - conn->since_ns > age_ms * RT_NS_PER_MS;
 }
 
-static void sweep(struct mqtt_room *room) {
+static void stalled_evict(struct mqtt_room *room) {
     bool is_tight = rt_budget_is_tight(room->input.budget);
     room->sweep_ns = rt_loop_now(room->front->loop) + SWEEP_GAP_MS * RT_NS_PER_MS;
     rt_list_each_safe (node, &room->reserving) {
@@ -114,7 +115,7 @@ static void sweep(struct mqtt_room *room) {
 static struct mqtt_conn *waiter_next(struct mqtt_room *room) {
     for (unsigned i = 0; i < MQTT_WAIT_REASONS; i++) {
         enum mqtt_wait reason = room->last_reason = (room->last_reason + 1) % MQTT_WAIT_REASONS;
-        if (!rt_list_is_empty(&room->waiting[reason]) && has_room(room, reason))
+        if (!rt_list_is_empty(&room->waiting[reason]) && has_memory(room, reason))
             return rt_container_of(room->waiting[reason].next, struct mqtt_conn, waiting);
     }
     return NULL;
@@ -140,28 +141,28 @@ static void waiters_resume(struct rt_account_wait *turn) {
 static void on_check(struct rt_timer *timer) {
     struct mqtt_room *room = rt_container_of(timer, struct mqtt_room, check);
     if (!has_waiters_for_memory(room)) return;
-    if (rt_loop_now(timer->loop) >= room->sweep_ns) sweep(room);
+    if (rt_loop_now(timer->loop) >= room->sweep_ns) stalled_evict(room);
     rt_account_await_turn(room->input.account, timer->loop, &room->turn, waiters_resume);
     rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 // Waiting connections come first. The last packets of a closed connection never wait.
-static bool may_go_on(struct mqtt_conn *conn, enum mqtt_wait reason) {
+static bool admit_or_enqueue(struct mqtt_conn *conn, enum mqtt_wait reason) {
     struct mqtt_room *room = room_of(conn);
     bool is_next = conn == room->resumed || rt_list_is_empty(&room->waiting[reason]);
-    if ((is_next && has_room(room, reason)) || conn->net.is_closed) return true;
+    if ((is_next && has_memory(room, reason)) || conn->net.is_closed) return true;
     rt_list_push_back(&room->waiting[reason], &conn->waiting);
     if (!rt_timer_is_armed(&room->check)) rt_timer_after(&room->check, ROOM_POLL_MS * RT_NS_PER_MS);
     return false;
 }
 
 bool mqtt_room_admits_request(struct mqtt_conn *conn) {
-    return may_go_on(conn, MQTT_WAITS_TO_REQUEST);
+    return admit_or_enqueue(conn, MQTT_WAITS_TO_REQUEST);
 }
 
 bool mqtt_room_reserve(struct mqtt_conn *conn, size_t size) {
     if (conn->reserved_bytes) return true;
-    if (!may_go_on(conn, MQTT_WAITS_TO_RESERVE)) return false;
+    if (!admit_or_enqueue(conn, MQTT_WAITS_TO_RESERVE)) return false;
     conn->reserved_bytes = (uint32_t)size;
     conn->since_ns = rt_loop_now(conn->front->loop);
     conn->front->reserved_bytes += size;
@@ -192,7 +193,7 @@ uint8_t mqtt_room_enter(struct mqtt_conn *conn) {
     if (broker_net_conn_endpoint(&conn->net)->has_tls) bytes += TLS_BYTES;
     if (!mqtt_usage_admits(&room->channels.state, bytes, conn->front->server->count))
         return PROTO_MQTT_QUOTA_EXCEEDED;
-    if (conn->connect.size > LARGE_CONNECT_BYTES && !has_room(room, MQTT_WAITS_TO_REQUEST))
+    if (conn->connect.size > LARGE_CONNECT_BYTES && !has_memory(room, MQTT_WAITS_TO_REQUEST))
         return PROTO_MQTT_SERVER_BUSY;
     conn->state_bytes = (uint32_t)bytes;
     mqtt_usage_add(&room->channels.state, bytes);

@@ -15,7 +15,7 @@ enum { FULL_TIMEOUT_MS = 250, WATCHED_BYTES = 2 << 10 };
 static void output_watch(struct mqtt_conn *conn) {
     if (conn->watches_output || rt_conn_queued_bytes(&conn->net.stream) < WATCHED_BYTES) return;
     conn->watches_output = true;
-    mqtt_conn_steer(conn);
+    mqtt_conn_rearm(conn);
 }
 
 static void slow_conn_close(struct mqtt_conn *conn) {
@@ -47,10 +47,10 @@ static void on_release(void *owner, uint16_t packet_id, uint8_t code) {
 }
 
 // Restarts the keep-alive time, since the device was not read while it was throttled.
-static void on_room(void *owner) {
+static void on_capacity(void *owner) {
     struct mqtt_conn *conn = owner;
     conn->is_throttled = false;
-    if (conn->state == MQTT_CONN_OPEN) mqtt_conn_become(conn, MQTT_CONN_OPEN);
+    if (conn->state == MQTT_CONN_OPEN) mqtt_conn_set_state(conn, MQTT_CONN_OPEN);
 }
 
 static void on_channel_closed(void *owner, uint8_t code) {
@@ -63,7 +63,7 @@ const struct mqtt_channel_events mqtt_serving_events = {.connected = mqtt_connec
                                                         .answered = mqtt_requests_answered,
                                                         .deliver = on_deliver,
                                                         .release = on_release,
-                                                        .has_room = on_room,
+                                                        .has_room = on_capacity,
                                                         .closed = on_channel_closed};
 
 // THE STREAM
@@ -86,7 +86,7 @@ static void on_drained(struct rt_conn *stream) {
     struct mqtt_conn *conn = conn_of(stream);
     conn->unread_bytes = 0;
     if (conn->channel) mqtt_channel_set_blocked(conn->channel, false);
-    mqtt_conn_steer(conn);
+    mqtt_conn_rearm(conn);
 }
 
 static void on_closed(struct broker_net_conn *net, rt_err why) {
@@ -106,7 +106,7 @@ static void on_closed(struct broker_net_conn *net, rt_err why) {
 
 // A refusal is sent only in reply to CONNECT, which tells the MQTT version.
 static void on_admission(struct broker_net_conn *net) {
-    mqtt_conn_steer(mqtt_conn_of(net));
+    mqtt_conn_rearm(mqtt_conn_of(net));
 }
 
 // The later states have time limits of their own.
@@ -120,7 +120,7 @@ static void on_timer(struct rt_timer *timer) {
     if (conn->watches_output && mqtt_output_is_older(conn, MQTT_OUTPUT_CHECK_MS) &&
         rt_budget_is_tight(mqtt_conn_budget(conn)))
         return slow_conn_close(conn);
-    if (conn->has_backlog && mqtt_conn_takes_packets(conn)) mqtt_room_await_turn(conn);
+    if (conn->has_backlog && mqtt_conn_accepts_packets(conn)) mqtt_room_await_turn(conn);
     mqtt_conn_check_time(conn);
 }
 

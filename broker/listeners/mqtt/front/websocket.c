@@ -135,7 +135,7 @@ void mqtt_websocket_send_close(struct mqtt_conn *conn) {
     rt_conn_send(&conn->net.stream, RT_BYTES(&status, sizeof(status)));
 }
 
-static void control_take(struct mqtt_conn *conn, const struct websocket_event *event) {
+static void control_frame_handle(struct mqtt_conn *conn, const struct websocket_event *event) {
     if (event->opcode == WEBSOCKET_CLOSE) conn->has_left = true;
     if (event->opcode != WEBSOCKET_PING || rt_conn_is_full(&conn->net.stream)) return;
     header_send(conn, WEBSOCKET_PONG, event->data.size);
@@ -149,7 +149,7 @@ static const char *frames_feed(struct mqtt_conn *conn, struct rt_bytes *bytes) {
     switch (event.type) {
     case WEBSOCKET_NOTHING: break;
     case WEBSOCKET_MESSAGE: mqtt_conn_keep(conn, event.data); break;
-    case WEBSOCKET_CONTROL: control_take(conn, &event); break;
+    case WEBSOCKET_CONTROL: control_frame_handle(conn, &event); break;
     case WEBSOCKET_FAILED: websocket->status = event.status; break;
     }
     return event.problem;

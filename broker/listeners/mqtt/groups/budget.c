@@ -72,7 +72,7 @@ static void users_shed(struct mqtt_budget *budget) {
     }
 }
 
-static void room_check(struct rt_timer *timer) {
+static void memory_check_fire(struct rt_timer *timer) {
     struct mqtt_budget *budget = rt_container_of(timer, struct mqtt_budget, timer);
     struct rt_list due;
     if (rt_list_is_empty(&budget->waits)) return;
@@ -110,7 +110,8 @@ struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards, struct rt_bytes
         mqtt_usage_open_state(&budget->consumers, shards->service->loop, space);
         rt_list_init(&budget->users);
         rt_list_init(&budget->waits);
-        rt_timer_init(&budget->timer, shards->service->loop, room_check, "mqtt.group_budget");
+        rt_timer_init(&budget->timer, shards->service->loop, memory_check_fire,
+                      "mqtt.group_budget");
     }
     budget->holds++;
     return budget;

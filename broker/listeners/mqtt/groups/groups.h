@@ -43,18 +43,19 @@ struct mqtt_member;
 struct mqtt_loan;  // a message that a member has taken
 
 // `window` is the connection's. `arrived` says that there may be messages, and is called again only
-// after mqtt_member_take has returned NULL.
+// after mqtt_member_next_message has returned NULL.
 struct mqtt_member *mqtt_member_open(struct mqtt_group *group, uint32_t window,
                                      void (*arrived)(void *context), void *context);
 // The member takes nothing more. Its loans stay valid, and each must still be ended.
 void mqtt_member_close(struct mqtt_member *member);
 // Returns NULL if there is no message. `message` is valid until the next call for the member or one
 // of its loans. It matches the filter and has not expired.
-struct mqtt_loan *mqtt_member_take(struct mqtt_member *member, struct mqtt_message *message);
+struct mqtt_loan *mqtt_member_next_message(struct mqtt_member *member,
+                                           struct mqtt_message *message);
 
 // The next three end a loan. After this one no other member gets the message: it was acknowledged
 // or refused, sent at QoS 0, or is too large for the device.
-void mqtt_loan_settle(struct mqtt_loan *loan);
+void mqtt_loan_acknowledge(struct mqtt_loan *loan);
 // Gives the message to another member, because the connection has ended or the shard closes.
 void mqtt_loan_return(struct mqtt_loan *loan);
 // Declines a message that the member may not receive. The group gets it again after a pause.

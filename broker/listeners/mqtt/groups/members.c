@@ -60,34 +60,34 @@ static struct mqtt_budget *budget_of(const struct mqtt_member *member) {
 
 // THE END OF AN INLET. Closing its consumer returns all that was not acknowledged.
 
-static void inlet_maybe_free(struct inlet *inlet) {
+static void consumer_free_if_unused(struct inlet *inlet) {
     if (inlet->member || inlet->loans) return;
     if (inlet->subscriber) broker_subscriber_close(inlet->subscriber, NULL);
     mqtt_budget_leave(&inlet->user);
     rt_free(inlet);
 }
 
-static void inlet_retire(struct inlet *inlet) {
+static void consumer_retire(struct inlet *inlet) {
     HASH_DEL(inlet->member->inlets, inlet);
     rt_list_remove(&inlet->link);
     inlet->member = NULL;
     if (inlet->is_open && inlet->loans) broker_subscriber_set_paused(inlet->subscriber, true);
-    inlet_maybe_free(inlet);
+    consumer_free_if_unused(inlet);
 }
 
-static void inlet_replace(struct inlet *inlet) {
+static void consumer_replace(struct inlet *inlet) {
     struct mqtt_member *member = inlet->member;
     if (!member) return;
     if (!rt_timer_is_armed(&member->retry))
         rt_timer_after(&member->retry, mqtt_retry_ns(member->failures++));
-    inlet_retire(inlet);
+    consumer_retire(inlet);
 }
 
 static void inlet_close(struct inlet *inlet) {
     broker_subscriber_close(inlet->subscriber, NULL);
     inlet->subscriber = NULL;
     inlet->is_open = false;
-    inlet_replace(inlet);
+    consumer_replace(inlet);
 }
 
 // NOT_FOUND is not logged: the subscription of a new partition is missing for a moment.
@@ -123,20 +123,20 @@ static void stall_check(struct rt_timer *timer) {
     paused_set(member, true);
 }
 
-static void member_tell(struct mqtt_member *member) {
+static void member_notify(struct mqtt_member *member) {
     if (member->is_told) return;
     member->is_told = true;
     stall_watch(member);
     member->arrived(member->context);
 }
 
-static void on_room(struct mqtt_budget_wait *wait) {
-    member_tell(rt_container_of(wait, struct mqtt_member, room));
+static void on_memory(struct mqtt_budget_wait *wait) {
+    member_notify(rt_container_of(wait, struct mqtt_member, room));
 }
 
 // Pauses the member's inlets, except `spared` (or NULL), until memory is free. The member still
 // takes the entries that it has begun.
-static void room_await(struct mqtt_member *member, const struct inlet *spared) {
+static void memory_await(struct mqtt_member *member, const struct inlet *spared) {
     member->is_paused = true;
     for (struct inlet *inlet = member->inlets; inlet; inlet = inlet->hh.next) {
         if (inlet->is_open && inlet != spared)
@@ -155,18 +155,18 @@ static bool budget_check(struct mqtt_member *member) {
     size_t limit =
         mqtt_budget_limit(budget) + (first ? broker_subscriber_held_bytes(first->subscriber) : 0);
     if (budget->held_bytes <= limit) return true;
-    room_await(member, first);
+    memory_await(member, first);
     if (first && budget->held_bytes > limit) broker_subscriber_set_paused(first->subscriber, true);
     return false;
 }
 
 // Frees the inlet's messages. Keeps the consumer if it can, so that a slow device's
 // acknowledgements still count, but only closing it frees the chunks of an incomplete message.
-static void inlet_shed(struct mqtt_budget_user *user) {
+static void consumer_shed(struct mqtt_budget_user *user) {
     struct inlet *inlet = rt_container_of(user, struct inlet, user);
     struct broker_message_id last = {.ledger = -1};
     if (!inlet->is_open || !broker_subscriber_held_bytes(inlet->subscriber)) return;
-    if (inlet->member) room_await(inlet->member, NULL);
+    if (inlet->member) memory_await(inlet->member, NULL);
     for (const struct broker_message *next; (next = broker_subscriber_pop(inlet->subscriber));) {
         if (next->id.ledger == last.ledger && next->id.entry == last.entry) continue;
         last = next->id;
@@ -181,7 +181,7 @@ static void on_arrived(struct broker_subscriber_owner *owner) {
     if (!member) return;
     if (!rt_list_is_linked(&inlet->link)) rt_list_push_back(&member->filled, &inlet->link);
     (void)budget_check(member);
-    member_tell(member);
+    member_notify(member);
 }
 
 // Returns false for a message to skip. That includes QoS 0 messages from before this owner started,
@@ -197,7 +197,8 @@ static bool message_convert(struct mqtt_member *member, const struct inlet *inle
              mqtt_message_has_expired(message, mqtt_shard_wall_ms(shard_of(member))));
 }
 
-struct mqtt_loan *mqtt_member_take(struct mqtt_member *member, struct mqtt_message *message) {
+struct mqtt_loan *mqtt_member_next_message(struct mqtt_member *member,
+                                           struct mqtt_message *message) {
     if (budget_check(member) && member->is_paused) paused_set(member, false);
     for (struct rt_list *node; (node = rt_list_pop_front(&member->filled));) {
         struct inlet *inlet = rt_container_of(node, struct inlet, link);
@@ -222,11 +223,11 @@ struct mqtt_loan *mqtt_member_take(struct mqtt_member *member, struct mqtt_messa
 
 static void loan_end(struct mqtt_loan *loan) {
     loan->inlet->loans--;
-    inlet_maybe_free(loan->inlet);
+    consumer_free_if_unused(loan->inlet);
     rt_free(loan);
 }
 
-void mqtt_loan_settle(struct mqtt_loan *loan) {
+void mqtt_loan_acknowledge(struct mqtt_loan *loan) {
     if (loan->inlet->is_open) broker_subscriber_ack(loan->inlet->subscriber, &loan->id, NULL);
     loan_end(loan);
 }
@@ -234,7 +235,7 @@ void mqtt_loan_settle(struct mqtt_loan *loan) {
 // Replaces the inlet, since the connection's other loans end too. Its consumer then returns them
 // together and in order.
 void mqtt_loan_return(struct mqtt_loan *loan) {
-    inlet_replace(loan->inlet);
+    consumer_replace(loan->inlet);
     loan_end(loan);
 }
 
@@ -254,7 +255,7 @@ static void on_opened(struct broker_subscriber_owner *owner,
     if (inlet->member->is_paused) broker_subscriber_set_paused(inlet->subscriber, true);
 }
 
-static void inlet_subscribe(struct inlet *inlet) {
+static void consumer_subscribe(struct inlet *inlet) {
     const struct mqtt_group *group = inlet->member->group;
     const struct mqtt_shards *shards = shard_of(inlet->member)->shards;
     const struct broker_dependent dependent =
@@ -262,7 +263,7 @@ static void inlet_subscribe(struct inlet *inlet) {
     const char *topic = inlet->partition;
     struct mqtt_budget *budget = budget_of(inlet->member);
     struct rt_buf name = {0};
-    mqtt_budget_join(budget, &inlet->user, inlet_shed);
+    mqtt_budget_join(budget, &inlet->user, consumer_shed);
     broker_dependent_name(mqtt_feed_hold_name(group->roster->feed), &dependent, &name);
     rt_buf_append(&name, RT_BYTES("", 1));
     const struct broker_subscriber_options options = {.topics = &topic,
@@ -285,13 +286,13 @@ static void inlet_subscribe(struct inlet *inlet) {
     rt_buf_fini(&name);
 }
 
-static void inlet_ensure(void *context, const char *partition) {
+static void consumer_ensure(void *context, const char *partition) {
     struct mqtt_member *member = context;
     size_t size = strlen(partition);
     struct inlet *inlet = NULL;
     HASH_FIND(hh, member->inlets, partition, size, inlet);
     if (!inlet || inlet->number != member->group->number) {
-        if (inlet) inlet_retire(inlet);
+        if (inlet) consumer_retire(inlet);
         if (!mqtt_budget_admits_consumer(budget_of(member)))
             return rt_timer_retry(&member->retry, RT_RETRY_NORMAL);
         inlet = rt_alloc_zero(1, sizeof(*inlet) + size + 1);
@@ -299,7 +300,7 @@ static void inlet_ensure(void *context, const char *partition) {
         inlet->member = member;
         rt_list_init(&inlet->link);
         HASH_ADD_KEYPTR(hh, member->inlets, inlet->partition, size, inlet);
-        inlet_subscribe(inlet);
+        consumer_subscribe(inlet);
     }
     inlet->is_wanted = true;
 }
@@ -308,9 +309,9 @@ static void member_update(struct mqtt_member *member) {
     struct inlet *inlet, *next;
     for (inlet = member->inlets; inlet; inlet = inlet->hh.next) inlet->is_wanted = false;
     if (member->group->number)
-        mqtt_feed_visit_partitions(member->group->roster->feed, inlet_ensure, member);
+        mqtt_feed_visit_partitions(member->group->roster->feed, consumer_ensure, member);
     HASH_ITER (hh, member->inlets, inlet, next) {
-        if (!inlet->is_wanted) inlet_retire(inlet);
+        if (!inlet->is_wanted) consumer_retire(inlet);
     }
 }
 
@@ -335,7 +336,7 @@ struct mqtt_member *mqtt_member_open(struct mqtt_group *group, uint32_t window,
     member->context = context;
     (void)proto_mqtt_filter_split(mqtt_group_filter(group), &name, &member->filter);
     rt_list_init(&member->filled);
-    member->room.done = on_room;
+    member->room.done = on_memory;
     rt_list_init(&member->room.link);
     rt_timer_init(&member->stall, shard_of(member)->loop, stall_check, "mqtt.member_stall");
     rt_timer_init(&member->retry, shard_of(member)->loop, on_retry, "mqtt.member_retry");
@@ -346,7 +347,7 @@ struct mqtt_member *mqtt_member_open(struct mqtt_group *group, uint32_t window,
 
 void mqtt_member_close(struct mqtt_member *member) {
     struct inlet *inlet, *next;
-    HASH_ITER (hh, member->inlets, inlet, next) inlet_retire(inlet);
+    HASH_ITER (hh, member->inlets, inlet, next) consumer_retire(inlet);
     rt_timer_cancel(&member->stall);
     rt_timer_cancel(&member->retry);
     rt_list_remove(&member->link);

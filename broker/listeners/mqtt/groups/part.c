@@ -13,7 +13,7 @@ static rt_err groups_apply(void *state, uint8_t type, struct rt_bytes body) {
     const struct rt_bytes space = mqtt_text_read(&r);
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(space)) return RT_ECORRUPT;
     if (type != MQTT_GROUPS_ENROLLED) return mqtt_registry_apply(state, space, type, &r);
-    mqtt_roster_of(state, space)->is_enrolled = true;
+    mqtt_roster_ensure(state, space)->is_enrolled = true;
     return rt_reader_done(&r) ? RT_OK : RT_ECORRUPT;
 }
 

@@ -40,13 +40,13 @@ struct mqtt_registry {
     struct shard_list lists[];
 };
 
-static struct mqtt_registry *registry_of(struct mqtt_groups *groups, struct rt_bytes space) {
+static struct mqtt_registry *registry_ensure(struct mqtt_groups *groups, struct rt_bytes space) {
     struct mqtt_registry *self = NULL;
     HASH_FIND(hh, groups->registries, space.data, space.size, self);
     if (self) return self;
     self = rt_alloc_zero(1, sizeof(*self) + groups->shard->count * sizeof(self->lists[0]));
     self->groups = groups;
-    self->feed = mqtt_feed_of(groups->shard, space);
+    self->feed = mqtt_feed_ensure(groups->shard, space);
     rt_buf_append(&self->space, space);
     HASH_ADD_KEYPTR(hh, groups->registries, self->space.data, space.size, self);
     return self;
@@ -126,7 +126,7 @@ static void list_head_write(const struct mqtt_registry *self, struct rt_writer *
 
 rt_err mqtt_registry_apply(struct mqtt_groups *groups, struct rt_bytes space, uint8_t type,
                            struct rt_reader *r) {
-    struct mqtt_registry *self = registry_of(groups, space);
+    struct mqtt_registry *self = registry_ensure(groups, space);
     struct list_head head;
     if (type == MQTT_GROUPS_NUMBERS) {
         self->next_number = rt_read_varint(r);
@@ -294,7 +294,7 @@ void mqtt_registries_serve(struct mqtt_groups *groups, struct broker_remote_requ
     if (!list_head_read(groups->shard, &r, &head) || !broker_namespace_is_valid(space) ||
         mqtt_registry_placement(space) % groups->shard->count != groups->shard->index)
         return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
-    struct mqtt_registry *self = registry_of(groups, space);
+    struct mqtt_registry *self = registry_ensure(groups, space);
     struct shard_list *list = &self->lists[head.shard];
     if (memcmp(head.version.data, list->version, VERSION_SIZE) <= 0)
         return broker_remote_answer(request, &late, RT_BYTES(NULL, 0));

@@ -119,14 +119,14 @@ static void list_send(struct rt_timer *timer) {
     roster->is_sending = true;
     roster->is_outdated = false;
     list_encode(roster);
-    mqtt_shard_wait(shard, &roster->waiter, on_stored);
+    mqtt_shard_wait_stored(shard, &roster->waiter, on_stored);
 }
 
 // GROUPS
 
 struct mqtt_group *mqtt_group_hold(struct mqtt_shard *shard, struct rt_bytes space,
                                    struct rt_bytes filter) {
-    struct mqtt_roster *roster = mqtt_roster_of(shard->parts[MQTT_PART_GROUPS], space);
+    struct mqtt_roster *roster = mqtt_roster_ensure(shard->parts[MQTT_PART_GROUPS], space);
     unsigned hash = mqtt_group_hash(roster->groups, filter);
     struct mqtt_group *group = NULL;
     HASH_FIND_BYHASHVALUE(hh, roster->by_filter, filter.data, filter.size, hash, group);
@@ -161,13 +161,13 @@ static void on_change(struct rt_flush *flush) {
     mqtt_members_update(rt_container_of(flush, struct mqtt_roster, change));
 }
 
-struct mqtt_roster *mqtt_roster_of(struct mqtt_groups *groups, struct rt_bytes space) {
+struct mqtt_roster *mqtt_roster_ensure(struct mqtt_groups *groups, struct rt_bytes space) {
     struct mqtt_roster *roster = NULL;
     HASH_FIND(hh, groups->rosters, space.data, space.size, roster);
     if (roster) return roster;
     roster = RT_NEW(struct mqtt_roster);
     roster->groups = groups;
-    roster->feed = mqtt_feed_of(groups->shard, space);
+    roster->feed = mqtt_feed_ensure(groups->shard, space);
     roster->budget = mqtt_budget_hold(groups->shard->shards, space);
     rt_buf_append(&roster->space, space);
     rt_list_init(&roster->members);

@@ -79,7 +79,7 @@ static inline struct broker_dependent mqtt_group_dependent(uint64_t number,
 }
 
 // roster.c
-struct mqtt_roster *mqtt_roster_of(struct mqtt_groups *groups, struct rt_bytes space);
+struct mqtt_roster *mqtt_roster_ensure(struct mqtt_groups *groups, struct rt_bytes space);
 void mqtt_roster_send_later(struct mqtt_roster *roster);
 void mqtt_roster_free(struct mqtt_roster *roster);
 

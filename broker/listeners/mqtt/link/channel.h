@@ -64,8 +64,8 @@ enum mqtt_flight_verdict {
     MQTT_FLIGHT_IS_REPEATED,
     MQTT_FLIGHT_MUST_WAIT,  // until the device has finished another delivery
 };
-enum mqtt_flight_verdict mqtt_flights_judge(const struct mqtt_channel *channel,
-                                            const struct mqtt_delivery *delivery);
+enum mqtt_flight_verdict mqtt_flights_classify(const struct mqtt_channel *channel,
+                                               const struct mqtt_delivery *delivery);
 void mqtt_flights_add(struct mqtt_channel *channel, const struct mqtt_delivery *delivery);
 // Returns false if the device has got this PUBREL already.
 bool mqtt_flights_release(struct mqtt_channel *channel, uint16_t packet_id, uint64_t tag);

@@ -27,7 +27,7 @@ void mqtt_channel_set_blocked(struct mqtt_channel *channel, bool is_blocked) {
     credit_return(channel);
 }
 
-static void delivery_pass(struct mqtt_channel *channel, const struct mqtt_delivery *delivery) {
+static void delivery_forward(struct mqtt_channel *channel, const struct mqtt_delivery *delivery) {
     if (delivery->qos) mqtt_flights_add(channel, delivery);
     if (channel->end->events->deliver(channel->owner, delivery)) return;
     if (!delivery->qos || !channel->owner) return;
@@ -59,9 +59,9 @@ static void held_free(struct held_delivery *held) {
 void mqtt_deliveries_offer(struct mqtt_channel *channel, const struct mqtt_delivery *delivery) {
     if (!channel->owner) return;
     channel->used_credit += mqtt_link_delivery_cost(delivery);
-    enum mqtt_flight_verdict verdict = mqtt_flights_judge(channel, delivery);
+    enum mqtt_flight_verdict verdict = mqtt_flights_classify(channel, delivery);
     if (verdict == MQTT_FLIGHT_IS_NEW && rt_list_is_empty(&channel->held))
-        delivery_pass(channel, delivery);
+        delivery_forward(channel, delivery);
     else if (verdict != MQTT_FLIGHT_IS_REPEATED)
         delivery_hold(channel, delivery);
     credit_return(channel);
@@ -70,9 +70,9 @@ void mqtt_deliveries_offer(struct mqtt_channel *channel, const struct mqtt_deliv
 void mqtt_deliveries_resume(struct mqtt_channel *channel) {
     rt_list_each_safe (node, &channel->held) {
         struct held_delivery *held = rt_container_of(node, struct held_delivery, link);
-        enum mqtt_flight_verdict verdict = mqtt_flights_judge(channel, &held->delivery);
+        enum mqtt_flight_verdict verdict = mqtt_flights_classify(channel, &held->delivery);
         if (!channel->owner || verdict == MQTT_FLIGHT_MUST_WAIT) return;
-        if (verdict == MQTT_FLIGHT_IS_NEW) delivery_pass(channel, &held->delivery);
+        if (verdict == MQTT_FLIGHT_IS_NEW) delivery_forward(channel, &held->delivery);
         held_free(held);
     }
     credit_return(channel);

@@ -18,8 +18,8 @@ struct mqtt_channel_flight {
 // THE TABLE. A shard gives out ids in sequence, so their low bits are a good hash.
 
 // Returns the pointer to the flight with this id, or the end of its bucket.
-static struct mqtt_channel_flight **place_of(const struct mqtt_channel *channel,
-                                             uint16_t packet_id) {
+static struct mqtt_channel_flight **flight_slot_find(const struct mqtt_channel *channel,
+                                                     uint16_t packet_id) {
     struct mqtt_channel_flight **at = &channel->flights[packet_id & (channel->bucket_count - 1)];
     while (*at && (*at)->packet_id != packet_id) at = &(*at)->next;
     return at;
@@ -27,7 +27,7 @@ static struct mqtt_channel_flight **place_of(const struct mqtt_channel *channel,
 
 static struct mqtt_channel_flight *flight_find(const struct mqtt_channel *channel,
                                                uint16_t packet_id) {
-    return channel->flight_count ? *place_of(channel, packet_id) : NULL;
+    return channel->flight_count ? *flight_slot_find(channel, packet_id) : NULL;
 }
 
 static void table_grow(struct mqtt_channel *channel) {
@@ -39,7 +39,7 @@ static void table_grow(struct mqtt_channel *channel) {
         for (struct mqtt_channel_flight *flight; (flight = former[i]);) {
             former[i] = flight->next;
             flight->next = NULL;
-            *place_of(channel, flight->packet_id) = flight;
+            *flight_slot_find(channel, flight->packet_id) = flight;
         }
     }
     rt_free(former);
@@ -60,7 +60,7 @@ void mqtt_flights_clear(struct mqtt_channel *channel) {
 
 static void flight_free(struct mqtt_channel *channel, struct mqtt_channel_flight *flight) {
     if (flight->step != FINISHED) channel->unfinished--;
-    *place_of(channel, flight->packet_id) = flight->next;
+    *flight_slot_find(channel, flight->packet_id) = flight->next;
     rt_free(flight);
     mqtt_usage_remove(&channel->memory->state, FLIGHT_BYTES);
     if (!--channel->flight_count && channel->bucket_count > BUCKETS_MIN)
@@ -78,14 +78,14 @@ static void flight_begin(struct mqtt_channel *channel, uint16_t packet_id, uint6
     if (channel->flight_count == channel->bucket_count) table_grow(channel);
     struct mqtt_channel_flight *flight = rt_alloc(sizeof(*flight));
     *flight = (struct mqtt_channel_flight){.tag = tag, .step = step, .packet_id = packet_id};
-    *place_of(channel, packet_id) = flight;
+    *flight_slot_find(channel, packet_id) = flight;
     mqtt_usage_add(&channel->memory->state, FLIGHT_BYTES);
     channel->flight_count++;
     channel->unfinished++;
 }
 
-enum mqtt_flight_verdict mqtt_flights_judge(const struct mqtt_channel *channel,
-                                            const struct mqtt_delivery *delivery) {
+enum mqtt_flight_verdict mqtt_flights_classify(const struct mqtt_channel *channel,
+                                               const struct mqtt_delivery *delivery) {
     if (!delivery->qos) return MQTT_FLIGHT_IS_NEW;
     const struct mqtt_channel_flight *flight = flight_find(channel, delivery->packet_id);
     if (flight && flight->tag == delivery->tag) return MQTT_FLIGHT_IS_REPEATED;
@@ -110,7 +110,7 @@ bool mqtt_flights_release(struct mqtt_channel *channel, uint16_t packet_id, uint
 }
 
 // An acknowledgement of the wrong kind changes nothing here, and is left to the shard.
-static enum flight_step step_after(enum flight_step step, const struct mqtt_request *request) {
+static enum flight_step next_ack_state(enum flight_step step, const struct mqtt_request *request) {
     if (request->type == MQTT_REQUEST_DISCARD) return FINISHED;
     if (step == AWAITS_PUBACK) return request->type == MQTT_REQUEST_ACKNOWLEDGE ? FINISHED : step;
     if (request->type == MQTT_REQUEST_RECEIVED)
@@ -122,7 +122,7 @@ void mqtt_flights_acknowledge(struct mqtt_channel *channel, struct mqtt_request 
     struct mqtt_channel_flight *flight = flight_find(channel, request->packet_id);
     request->tag = flight ? flight->tag : 0;
     if (!flight || flight->step == FINISHED) return;
-    flight->step = step_after(flight->step, request);
+    flight->step = next_ack_state(flight->step, request);
     if (flight->step != FINISHED) return;
     flight->finished_by = request->number;
     channel->unfinished--;

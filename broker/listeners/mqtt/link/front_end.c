@@ -239,7 +239,7 @@ static void trunk_start(struct mqtt_trunk *trunk) {
                       trunk->end->shard_count ? trunk->shard : uplink->failures % SHARDS_ASKED);
 }
 
-static void channel_place(struct mqtt_channel *channel) {
+static void channel_assign_shard(struct mqtt_channel *channel) {
     struct mqtt_front_end *end = channel->end;
     uint32_t placement = mqtt_placement(channel->device.space, channel->device.client);
     uint32_t shard = end->shard_count ? placement % end->shard_count : 0;
@@ -263,7 +263,7 @@ static void channels_detach(struct mqtt_trunk *trunk) {
     }
 }
 
-static void channels_place_again(struct mqtt_trunk *trunk) {
+static void channels_reassign_shards(struct mqtt_trunk *trunk) {
     struct mqtt_channel *channel = trunk->channels;
     mqtt_uplink_stop(&trunk->uplink);
     channels_detach(trunk);
@@ -271,7 +271,7 @@ static void channels_place_again(struct mqtt_trunk *trunk) {
     trunk->kept_bytes = 0;
     for (struct mqtt_channel *next; channel; channel = next) {
         next = channel->hh.next;
-        channel_place(channel);
+        channel_assign_shard(channel);
     }
 }
 
@@ -280,7 +280,7 @@ static void channels_place_again(struct mqtt_trunk *trunk) {
 static void shard_count_set(struct mqtt_front_end *end, uint32_t shard_count) {
     end->shard_count = shard_count;
     for (size_t i = 0; i < MQTT_LINK_SHARDS_MAX; i++) {
-        if (end->trunks[i]) channels_place_again(end->trunks[i]);
+        if (end->trunks[i]) channels_reassign_shards(end->trunks[i]);
     }
 }
 
@@ -329,7 +329,7 @@ static struct mqtt_channel *channel_new(const struct mqtt_device_facts *device) 
     return channel;
 }
 
-static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect *connect) {
+static void connect_save(struct mqtt_channel *channel, const struct mqtt_connect *connect) {
     struct mqtt_front_end *end = channel->end;
     struct mqtt_kept_connect *kept = channel->connect = RT_NEW(struct mqtt_kept_connect);
     struct rt_writer w = rt_writer_into(&kept->bytes);
@@ -357,9 +357,9 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
     channel->memory = memory;
     mqtt_usage_add(&memory->state, rt_resident_size(channel_size(&channel->device)));
     end->channel_count++;
-    connect_keep(channel, connect);
-    channel_place(channel);
-    if (connect->needs_checks && !mqtt_channel_leave_check(channel)) {
+    connect_save(channel, connect);
+    channel_assign_shard(channel);
+    if (connect->needs_checks && !mqtt_channel_delegate_check(channel)) {
         channel_free(channel);
         return NULL;
     }
@@ -367,7 +367,7 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
     return channel;
 }
 
-bool mqtt_channel_leave_check(struct mqtt_channel *channel) {
+bool mqtt_channel_delegate_check(struct mqtt_channel *channel) {
     const struct mqtt_uplink *uplink = &channel->trunk->uplink;
     if (uplink->state == MQTT_UPLINK_OPEN && !uplink->checks_permissions) return false;
     channel->needs_checks = true;

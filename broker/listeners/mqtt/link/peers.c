@@ -112,19 +112,19 @@ void mqtt_peers_seal(struct mqtt_peers *peers) {
 // CREDIT
 
 // The latest message does not count, so that further peers can share a large one.
-static bool output_has_room(const struct mqtt_peers *peers) {
+static bool output_has_capacity(const struct mqtt_peers *peers) {
     size_t queued = broker_frames_queued(&peers->out);
     return queued < OUTPUT_BYTES_MAX / MQTT_BUFFER_SHRINK_MAX ||
            queued <
                mqtt_buffer_size(peers->stream.timer.loop, OUTPUT_BYTES_MAX) + peers->message_size;
 }
 
-bool mqtt_peer_can_take(struct mqtt_peer *peer) {
+bool mqtt_peer_can_receive(struct mqtt_peer *peer) {
     if (peer->used_credit >= MQTT_LINK_CREDIT) {
         peer->awaits_credit = true;
         return false;
     }
-    if (output_has_room(peer->peers)) return true;
+    if (output_has_capacity(peer->peers)) return true;
     if (!rt_list_is_linked(&peer->waiting))
         rt_list_push_back(&peer->peers->waiting, &peer->waiting);
     return false;
@@ -132,7 +132,7 @@ bool mqtt_peer_can_take(struct mqtt_peer *peer) {
 
 void mqtt_peers_wake(struct mqtt_peers *peers) {
     struct rt_list *node;
-    while (output_has_room(peers) && (node = rt_list_pop_front(&peers->waiting)))
+    while (output_has_capacity(peers) && (node = rt_list_pop_front(&peers->waiting)))
         peers->events->has_room(rt_container_of(node, struct mqtt_peer, waiting)->owner);
 }
 
@@ -151,7 +151,8 @@ static struct mqtt_connection_id id_of(const struct mqtt_peer *peer) {
     return (struct mqtt_connection_id){peer->peers->front, peer->number};
 }
 
-static bool belongs_here(const struct mqtt_peers *peers, const struct mqtt_device_facts *device) {
+static bool belongs_to_shard(const struct mqtt_peers *peers,
+                             const struct mqtt_device_facts *device) {
     return mqtt_placement(device->space, device->client) % peers->shard_count == peers->shard;
 }
 
@@ -162,7 +163,7 @@ static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
     connect.age_ms = age_ms;
     connect.is_repeated = rt_read_u8(r);
     mqtt_link_login_read(r, &connect.device);
-    if (rt_reader_failed(r) || !belongs_here(peer->peers, &connect.device)) return false;
+    if (rt_reader_failed(r) || !belongs_to_shard(peer->peers, &connect.device)) return false;
     peer->peers->events->connect(peer->peers->context, peer, id_of(peer), &connect);
     return true;
 }
@@ -173,7 +174,7 @@ static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
     peer->used_credit = rt_read_be32(r);
     const struct mqtt_stamp stamp = mqtt_link_stamp_read(r);
     mqtt_link_login_read(r, &device);
-    if (rt_reader_failed(r) || !belongs_here(peer->peers, &device)) return false;
+    if (rt_reader_failed(r) || !belongs_to_shard(peer->peers, &device)) return false;
     peer->takes_requests = true;
     peer->peers->events->claim(peer->peers->context, peer, id_of(peer), &device, stamp);
     return true;
@@ -198,7 +199,7 @@ static bool on_credit(struct mqtt_peer *peer, struct rt_reader *r) {
     peer->used_credit -= credit;
     if (!peer->awaits_credit) return true;
     peer->awaits_credit = false;
-    if (mqtt_peer_can_take(peer)) peer->peers->events->has_room(peer->owner);
+    if (mqtt_peer_can_receive(peer)) peer->peers->events->has_room(peer->owner);
     return true;
 }
 

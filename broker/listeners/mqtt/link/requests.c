@@ -26,22 +26,22 @@ struct kept_request {
     uint8_t bytes[];
 };
 
-static struct kept_request *kept_first(const struct mqtt_channel *channel) {
+static struct kept_request *pending_first(const struct mqtt_channel *channel) {
     if (rt_list_is_empty(&channel->kept)) return NULL;
     return rt_container_of(channel->kept.next, struct kept_request, link);
 }
 
 // Short filters take many times their size in the shard.
-static size_t kept_cost(const struct kept_request *kept) {
+static size_t pending_bytes_of(const struct kept_request *kept) {
     return sizeof(*kept) + kept->size + (size_t)kept->filter_count * MQTT_FILTER_REQUEST_BYTES;
 }
 
-static void kept_unlink(struct mqtt_channel *channel, struct kept_request *kept) {
+static void pending_unlink(struct mqtt_channel *channel, struct kept_request *kept) {
     rt_list_remove(&kept->link);
     channel->kept_count -= kept->is_counted;
-    channel->kept_bytes -= kept_cost(kept);
-    channel->trunk->kept_bytes -= kept_cost(kept);
-    mqtt_usage_remove(&channel->memory->requests, kept_cost(kept));
+    channel->kept_bytes -= pending_bytes_of(kept);
+    channel->trunk->kept_bytes -= pending_bytes_of(kept);
+    mqtt_usage_remove(&channel->memory->requests, pending_bytes_of(kept));
 }
 
 static bool is_acknowledgement(enum mqtt_request_type type) {
@@ -51,7 +51,7 @@ static bool is_acknowledgement(enum mqtt_request_type type) {
 
 // Whether the channel is full. One without requests never is, so busy devices cannot shut out a
 // quiet one. A full trunk also spares a namespace that uses little memory.
-static bool lacks_room(const struct mqtt_channel *channel) {
+static bool lacks_capacity(const struct mqtt_channel *channel) {
     const size_t most = channel->end->trunk_bytes_max;
     return channel->kept_count >= CHANNEL_REQUESTS_MAX ||
            channel->kept_bytes >= CHANNEL_BYTES_MAX ||
@@ -76,8 +76,8 @@ static struct rt_bytes codes_of_repeated(struct rt_bytes codes, struct rt_buf *c
     return rt_buf_bytes(copy);
 }
 
-static void kept_answer(struct mqtt_channel *channel, const struct kept_request *kept,
-                        struct rt_bytes codes) {
+static void pending_answer(struct mqtt_channel *channel, const struct kept_request *kept,
+                           struct rt_bytes codes) {
     struct rt_buf copy = {0};
     struct mqtt_answer answer = {
         .type = kept->type,
@@ -89,23 +89,23 @@ static void kept_answer(struct mqtt_channel *channel, const struct kept_request 
     rt_buf_fini(&copy);
 }
 
-static void kept_finish(struct mqtt_channel *channel, struct kept_request *kept,
-                        struct rt_bytes codes) {
-    kept_unlink(channel, kept);
+static void pending_finish(struct mqtt_channel *channel, struct kept_request *kept,
+                           struct rt_bytes codes) {
+    pending_unlink(channel, kept);
     if (is_acknowledgement(kept->type))
         mqtt_flights_confirm(channel, kept->packet_id, kept->number);
     else if (channel->owner && (kept->type != MQTT_REQUEST_PUBLISH || kept->qos))
-        kept_answer(channel, kept, codes);
+        pending_answer(channel, kept, codes);
     rt_free(kept);
 }
 
 static void local_requests_finish(struct mqtt_channel *channel) {
-    for (struct kept_request *kept; (kept = kept_first(channel)) && kept->is_local;)
-        kept_finish(channel, kept, RT_BYTES(NULL, 0));
+    for (struct kept_request *kept; (kept = pending_first(channel)) && kept->is_local;)
+        pending_finish(channel, kept, RT_BYTES(NULL, 0));
 }
 
-static void room_report(struct mqtt_channel *channel) {
-    if (!channel->is_full || lacks_room(channel)) return;
+static void capacity_report(struct mqtt_channel *channel) {
+    if (!channel->is_full || lacks_capacity(channel)) return;
     channel->is_full = false;
     if (channel->owner) channel->end->events->has_room(channel->owner);
 }
@@ -114,20 +114,20 @@ static void room_report(struct mqtt_channel *channel) {
 // connection open that has no device.
 bool mqtt_requests_confirm(struct mqtt_channel *channel, uint64_t number, struct rt_bytes codes) {
     if (number > channel->last_request) return false;
-    for (struct kept_request *kept; (kept = kept_first(channel)) && kept->number <= number;) {
+    for (struct kept_request *kept; (kept = pending_first(channel)) && kept->number <= number;) {
         if (kept->type == MQTT_REQUEST_DISCONNECT) break;
         const struct rt_bytes own = kept->number == number ? codes : RT_BYTES(NULL, 0);
         if (kept->filter_count ? own.size != kept->filter_count : own.size > 1) return false;
-        kept_finish(channel, kept, own);
+        pending_finish(channel, kept, own);
     }
     local_requests_finish(channel);
-    room_report(channel);
+    capacity_report(channel);
     return true;
 }
 
 // SENDING
 
-static void kept_send(struct mqtt_channel *channel, struct kept_request *kept) {
+static void pending_send(struct mqtt_channel *channel, struct kept_request *kept) {
     if (kept->was_sent && !kept->may_repeat) kept->is_local = true;
     if (kept->is_local) return;
     kept->was_repeated = kept->was_sent;
@@ -140,9 +140,9 @@ static void kept_send(struct mqtt_channel *channel, struct kept_request *kept) {
 void mqtt_requests_send(struct mqtt_channel *channel) {
     channel->is_attached = true;
     rt_list_each (node, &channel->kept)
-        kept_send(channel, rt_container_of(node, struct kept_request, link));
+        pending_send(channel, rt_container_of(node, struct kept_request, link));
     local_requests_finish(channel);
-    room_report(channel);
+    capacity_report(channel);
 }
 
 static size_t encoded_size_max(const struct mqtt_request *request) {
@@ -160,7 +160,7 @@ static bool may_repeat(const struct mqtt_request *request) {
 
 // A refused PUBLISH of QoS 2 may repeat one that was accepted earlier. The refusal frees its id at
 // the device, so the shard gets a PUBREL. It would otherwise take the id's next message for a copy.
-static struct kept_request *kept_new(const struct mqtt_request *request) {
+static struct kept_request *pending_new(const struct mqtt_request *request) {
     uint8_t refusal = request->type == MQTT_REQUEST_PUBLISH ? request->code : 0;
     size_t capacity = refusal ? FIELDS_SIZE_MAX : encoded_size_max(request);
     struct kept_request *kept = rt_alloc(sizeof(*kept) + capacity);
@@ -192,21 +192,21 @@ void mqtt_requests_add(struct mqtt_channel *channel, const struct mqtt_request *
     numbered.message.client = channel->device.client;
     numbered.message.role = channel->device.role;
     if (is_acknowledgement(request->type)) mqtt_flights_acknowledge(channel, &numbered);
-    struct kept_request *kept = kept_new(&numbered);
+    struct kept_request *kept = pending_new(&numbered);
     rt_list_push_back(&channel->kept, &kept->link);
     channel->kept_count += kept->is_counted;
-    channel->kept_bytes += kept_cost(kept);
-    channel->trunk->kept_bytes += kept_cost(kept);
-    mqtt_usage_add(&channel->memory->requests, kept_cost(kept));
-    if (channel->is_attached) kept_send(channel, kept);
+    channel->kept_bytes += pending_bytes_of(kept);
+    channel->trunk->kept_bytes += pending_bytes_of(kept);
+    mqtt_usage_add(&channel->memory->requests, pending_bytes_of(kept));
+    if (channel->is_attached) pending_send(channel, kept);
     if (kept->is_local && !channel->connect) local_requests_finish(channel);
-    if (lacks_room(channel)) channel->is_full = true;
+    if (lacks_capacity(channel)) channel->is_full = true;
 }
 
 void mqtt_requests_clear(struct mqtt_channel *channel) {
     rt_list_each_safe (node, &channel->kept) {
         struct kept_request *kept = rt_container_of(node, struct kept_request, link);
-        kept_unlink(channel, kept);
+        pending_unlink(channel, kept);
         rt_free(kept);
     }
 }

@@ -41,7 +41,7 @@ static void on_changed(struct mqtt_rules_watch *watch) {
 }
 
 // Returns NULL if there are too many.
-static struct mqtt_offered_rules *offer_get(struct mqtt_server *server, struct rt_bytes space) {
+static struct mqtt_offered_rules *offer_ensure(struct mqtt_server *server, struct rt_bytes space) {
     struct mqtt_offered_rules *offer = NULL;
     HASH_FIND(hh, server->offered_rules, space.data, space.size, offer);
     if (offer || HASH_COUNT(server->offered_rules) >= SPACES_MAX) return offer;
@@ -54,8 +54,8 @@ static struct mqtt_offered_rules *offer_get(struct mqtt_server *server, struct r
     return offer;
 }
 
-static void piece_answer(struct broker_remote_request *request,
-                         const struct mqtt_offered_rules *offer, size_t offset) {
+static void rules_fragment_answer(struct broker_remote_request *request,
+                                  const struct mqtt_offered_rules *offer, size_t offset) {
     struct rt_bytes piece = rt_bytes_skip(rt_buf_bytes(&offer->encoded), offset);
     size_t size_max = broker_stream_fragment_max(request->service);
     if (piece.size > size_max) piece.size = size_max;
@@ -80,12 +80,12 @@ static const char *call_answer(struct mqtt_server *server, struct broker_remote_
         return "The broker does not understand the call, or the namespace is invalid";
     if (server->config->authenticates && !authenticates)
         return "The brokers have authenticationEnabled, so the front needs it too";
-    struct mqtt_offered_rules *offer = offer_get(server, space);
+    struct mqtt_offered_rules *offer = offer_ensure(server, space);
     if (!offer) return "Fronts ask for too many namespaces";
     rt_timer_after(&offer->unused, UNUSED_MS * RT_NS_PER_MS);
     if (!offer->watch.rules) return "The broker has not read the rules yet";
     bool is_same = rt_bytes_equal(digest, RT_BYTES(offer->digest, sizeof(offer->digest)));
-    piece_answer(request, offer, is_same ? offset : 0);
+    rules_fragment_answer(request, offer, is_same ? offset : 0);
     return NULL;
 }
 

@@ -50,7 +50,7 @@ static void poll_answer(struct broker_stream_server *stream, struct broker_remot
     struct downlink *link = link_of(stream);
     struct rt_bytes piece = broker_frames_peek(&link->peers.out, link->piece_max);
     broker_remote_answer(poll, NULL, piece);
-    broker_frames_take(&link->peers.out, piece.size);
+    broker_frames_consume(&link->peers.out, piece.size);
     mqtt_peers_wake(&link->peers);
 }
 

@@ -24,7 +24,7 @@ struct mqtt_peer_events {
     void (*claim)(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
                   const struct mqtt_device_facts *device, struct mqtt_stamp stamp);
     void (*request)(void *owner, const struct mqtt_request *request);
-    void (*has_room)(void *owner);  // after mqtt_peer_can_take() has returned false
+    void (*has_room)(void *owner);  // after mqtt_peer_can_receive() has returned false
     // The link has broken, and the peer is gone. The device may still be connected and be claimed.
     void (*lost)(void *owner);
     bool checks_permissions;  // of each connection and request, so fronts need not refuse them
@@ -54,7 +54,7 @@ void mqtt_peer_confirm(struct mqtt_peer *peer, uint64_t number);
 void mqtt_peer_answer(struct mqtt_peer *peer, uint64_t number, struct rt_bytes codes);
 
 // Whether the device and its link have credit for one more delivery, of any size.
-bool mqtt_peer_can_take(struct mqtt_peer *peer);
+bool mqtt_peer_can_receive(struct mqtt_peer *peer);
 // Within a turn, deliveries with the same `message_key` have the same message, which crosses each
 // link once. 0: the message has no key.
 void mqtt_peer_deliver(struct mqtt_peer *peer, uint64_t message_key,

@@ -74,7 +74,7 @@ static void stream_call_start(struct broker_stream_client *stream, enum broker_s
     header.verb = MQTT_LINK_SEND;
     header.piece = broker_frames_peek(&self->out, self->piece_max);
     call_start(self, header, call);
-    broker_frames_take(&self->out, header.piece.size);
+    broker_frames_consume(&self->out, header.piece.size);
 }
 
 static void stream_call_abandon(struct broker_stream_client *stream,
@@ -117,7 +117,7 @@ static void on_opened(struct broker_remote_call *call, const struct broker_refus
     self->piece_max = terms.piece_max;
     self->checks_permissions = terms.checks_permissions;
     self->state = MQTT_UPLINK_OPEN;
-    broker_stream_client_opened(&self->stream, call->found);
+    broker_stream_client_on_opened(&self->stream, call->found);
     self->all->opened(self, terms.shard_count);
 }
 

@@ -17,7 +17,7 @@ static void buffer_reset(struct rt_buf *buffer) {
 
 // ADDING
 
-void mqtt_shard_touch(struct mqtt_shard *shard) {
+void mqtt_shard_open_batch(struct mqtt_shard *shard) {
     struct mqtt_batches *self = &mqtt_log_of(shard)->batches;
     if (!self->is_open) rt_flush_later(shard->loop, &self->flush);
     self->is_open = true;
@@ -27,21 +27,21 @@ static void record_add(struct mqtt_log *log, const struct mqtt_record *record) {
     struct rt_writer w = rt_writer_into(&log->batches.records);
     mqtt_record_write(&w, record);
     if (record->is_image) log->batches.image_bytes += w.written;
-    mqtt_shard_touch(&log->shard);
+    mqtt_shard_open_batch(&log->shard);
 }
 
 struct mqtt_extent mqtt_batch_add_message(struct mqtt_log *log, struct rt_bytes message) {
     struct mqtt_batches *self = &log->batches;
     size_t at = self->messages.size;
     rt_buf_append(&self->messages, message);
-    mqtt_shard_touch(&log->shard);
+    mqtt_shard_open_batch(&log->shard);
     return (struct mqtt_extent){.entry = self->next_entry + at / MQTT_PIECE_BYTES,
                                 .offset = (uint32_t)(at % MQTT_PIECE_BYTES),
                                 .size = (uint32_t)message.size};
 }
 
-void mqtt_batch_add_own(struct mqtt_log *log, uint8_t type, bool is_image, const uint64_t *values,
-                        size_t count) {
+void mqtt_batch_add_own_record(struct mqtt_log *log, uint8_t type, bool is_image,
+                               const uint64_t *values, size_t count) {
     uint8_t body[OWN_BODY_BYTES_MAX];
     struct rt_writer w = rt_writer_over(body, sizeof(body));
     for (size_t i = 0; i < count; i++) rt_write_varint(&w, values[i]);
@@ -50,11 +50,12 @@ void mqtt_batch_add_own(struct mqtt_log *log, uint8_t type, bool is_image, const
                &(struct mqtt_record){MQTT_PART_LOG, type, is_image, RT_BYTES(body, w.written)});
 }
 
-void mqtt_batch_add_life(struct mqtt_log *log) {
+void mqtt_batch_add_life_record(struct mqtt_log *log) {
     const struct mqtt_shard *shard = &log->shard;
     const uint64_t values[] = {shard->count, shard->created_ms, shard->epoch,
                                log->payloads.last_number};
-    mqtt_batch_add_own(log, MQTT_LOG_LIFE, false, values, sizeof(values) / sizeof(values[0]));
+    mqtt_batch_add_own_record(log, MQTT_LOG_LIFE, false, values,
+                              sizeof(values) / sizeof(values[0]));
 }
 
 struct rt_writer *mqtt_record_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type) {
@@ -94,7 +95,7 @@ bool mqtt_shard_step_is_full(const struct mqtt_shard *shard) {
     return self->image_bytes >= self->step_end;
 }
 
-bool mqtt_shard_is_pressed(const struct mqtt_shard *shard) {
+bool mqtt_shard_is_backlogged(const struct mqtt_shard *shard) {
     const struct mqtt_batches *self = &mqtt_log_of(shard)->batches;
     return self->pending_bytes + self->messages.size + self->records.size >=
            self->pending_bytes_max;
@@ -102,12 +103,12 @@ bool mqtt_shard_is_pressed(const struct mqtt_shard *shard) {
 
 // WAITING
 
-uint64_t mqtt_shard_mark(const struct mqtt_shard *shard) {
+uint64_t mqtt_shard_current_batch(const struct mqtt_shard *shard) {
     const struct mqtt_batches *self = &mqtt_log_of(shard)->batches;
     return self->sealed + self->is_open;
 }
 
-uint64_t mqtt_shard_stored(const struct mqtt_shard *shard) {
+uint64_t mqtt_shard_stored_batch(const struct mqtt_shard *shard) {
     return mqtt_log_of(shard)->batches.stored;
 }
 
@@ -118,10 +119,10 @@ uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard) {
 uint64_t mqtt_shard_lease_mark(struct mqtt_shard *shard) {
     uint64_t owned_ns = broker_own_log_owned_ns(mqtt_log_of(shard)->machine);
     uint64_t age_ms = (rt_loop_now(shard->loop) - owned_ns) / RT_NS_PER_MS;
-    bool is_writing = mqtt_shard_mark(shard) > mqtt_shard_stored(shard);
+    bool is_writing = mqtt_shard_current_batch(shard) > mqtt_shard_stored_batch(shard);
     if (age_ms >= MQTT_LEASE_MS || (age_ms >= MQTT_LEASE_MS / 2 && !is_writing))
-        mqtt_shard_touch(shard);
-    return age_ms < MQTT_LEASE_MS ? 0 : mqtt_shard_mark(shard);
+        mqtt_shard_open_batch(shard);
+    return age_ms < MQTT_LEASE_MS ? 0 : mqtt_shard_current_batch(shard);
 }
 
 bool mqtt_shard_awaits_former_owner(const struct mqtt_shard *shard) {
@@ -133,12 +134,12 @@ static struct mqtt_waiter *first_waiter(const struct rt_list *list) {
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct mqtt_waiter, link);
 }
 
-void mqtt_shard_wait(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
-                     void (*done)(struct mqtt_waiter *waiter)) {
+void mqtt_shard_wait_stored(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
+                            void (*done)(struct mqtt_waiter *waiter)) {
     struct mqtt_batches *self = &mqtt_log_of(shard)->batches;
     assert(!waiter->done);
     waiter->done = done;
-    waiter->mark = mqtt_shard_mark(shard);
+    waiter->mark = mqtt_shard_current_batch(shard);
     rt_list_push_back(&self->waiters, &waiter->link);
     if (waiter->mark == self->stored) rt_flush_later(shard->loop, &self->flush);
 }
@@ -164,7 +165,7 @@ static void waiters_complete(struct mqtt_batches *self) {
 
 // STORING
 
-static struct rt_bytes bytes_take(struct rt_bytes *from, size_t size_max) {
+static struct rt_bytes bytes_consume(struct rt_bytes *from, size_t size_max) {
     const struct rt_bytes taken = {from->data, from->size < size_max ? from->size : size_max};
     *from = rt_bytes_skip(*from, taken.size);
     return taken;
@@ -180,8 +181,8 @@ static void entries_append(struct mqtt_log *log) {
     size_t entry_cost = log->passes.phase == MQTT_PASS_NONE ? MQTT_ENTRY_COST_BYTES : 0;
     for (struct mqtt_entry entry = {.is_first = true}; !entry.is_last; entry.is_first = false) {
         struct rt_writer w = rt_writer_over(encoded, sizeof(encoded));
-        entry.messages = bytes_take(&messages, MQTT_PIECE_BYTES);
-        entry.records = bytes_take(&records, MQTT_PIECE_BYTES - entry.messages.size);
+        entry.messages = bytes_consume(&messages, MQTT_PIECE_BYTES);
+        entry.records = bytes_consume(&records, MQTT_PIECE_BYTES - entry.messages.size);
         entry.is_last = !messages.size && !records.size;
         if (entry.is_last) self->checkpoint = self->next_checkpoint;
         entry.checkpoint = self->checkpoint;

@@ -45,9 +45,9 @@ void mqtt_batches_fini(struct mqtt_log *log);
 void mqtt_batches_stored(struct mqtt_log *log, uint64_t entry);
 struct mqtt_extent mqtt_batch_add_message(struct mqtt_log *log, struct rt_bytes message);
 // Adds a record of MQTT_PART_LOG, whose body is a list of varints. It is not applied.
-void mqtt_batch_add_own(struct mqtt_log *log, uint8_t type, bool is_image, const uint64_t *values,
-                        size_t count);
-void mqtt_batch_add_life(struct mqtt_log *log);
+void mqtt_batch_add_own_record(struct mqtt_log *log, uint8_t type, bool is_image,
+                               const uint64_t *values, size_t count);
+void mqtt_batch_add_life_record(struct mqtt_log *log);
 
 // THE CACHE OF A LOOP (cache.c)
 
@@ -89,10 +89,11 @@ void mqtt_payloads_fini(struct mqtt_log *log);
 rt_err mqtt_payloads_apply(struct mqtt_log *log, const struct mqtt_record *record);
 // Frees the payloads that no feature holds. Returns false if a payload lies outside of these
 // entries.
-bool mqtt_payloads_settle(struct mqtt_log *log, uint64_t first, uint64_t last);
+bool mqtt_payloads_finish_replay(struct mqtt_log *log, uint64_t first, uint64_t last);
 // The first entry that a payload needs, or that of the open batch.
 uint64_t mqtt_payloads_first_entry(const struct mqtt_log *log);
-void mqtt_payload_describe(struct mqtt_log *log, const struct mqtt_payload *payload, bool is_image);
+void mqtt_payload_write_record(struct mqtt_log *log, const struct mqtt_payload *payload,
+                               bool is_image);
 // Writes a cached message to the end of the log. Only an image tells a replay of the new place.
 void mqtt_payload_move(struct mqtt_log *log, struct mqtt_payload *payload);
 

@@ -122,9 +122,9 @@ static void neighbours_cache(const struct run *run, const struct rt_bytes *entri
     }
 }
 
-static void run_start(struct mqtt_log *log, struct run *run);
+static void range_read_start(struct mqtt_log *log, struct run *run);
 
-static void on_run_read(void *context, const struct rt_bytes *entries, size_t count, rt_err err) {
+static void on_range_read(void *context, const struct rt_bytes *entries, size_t count, rt_err err) {
     struct run *run = context;
     struct mqtt_log *log = run->log;
     for (size_t i = 0; count && i < run->count; i++) {
@@ -140,11 +140,11 @@ static void on_run_read(void *context, const struct rt_bytes *entries, size_t co
                     log->shard.index, (unsigned long long)run->first, rt_err_name(err));
     }
     mqtt_log_count(log, err ? MQTT_STATISTIC_LOG_FAILED_READS : MQTT_STATISTIC_LOG_READS, 1);
-    run_start(log, run);
+    range_read_start(log, run);
     if (!--log->loads.round->reads) round_end(log);
 }
 
-static void run_start(struct mqtt_log *log, struct run *run) {
+static void range_read_start(struct mqtt_log *log, struct run *run) {
     struct mqtt_round *round = log->loads.round;
     if (round->asked == round->count) return;
     *run = (struct run){.log = log, .wants = &round->wants[round->asked]};
@@ -157,7 +157,7 @@ static void run_start(struct mqtt_log *log, struct run *run) {
         if (last > run->last) run->last = last;
     }
     round->reads++;
-    broker_own_log_read(log->machine, run->first, run->last - run->first + 1, on_run_read, run);
+    broker_own_log_read(log->machine, run->first, run->last - run->first + 1, on_range_read, run);
 }
 
 // THE BEGINNING OF A ROUND
@@ -181,7 +181,7 @@ static size_t loadings_admit(struct mqtt_loads *self, size_t bytes_max) {
 }
 
 // A message that was evicted before it is stored is left for a later round.
-static void wants_add(struct mqtt_round *round, const struct mqtt_loading *loading) {
+static void wanted_payloads_add(struct mqtt_round *round, const struct mqtt_loading *loading) {
     uint64_t stored = broker_own_log_last(loading->log->machine);
     for (size_t i = 0; i < loading->count; i++) {
         const struct want want = {loading->payloads[i], mqtt_payload_extent(loading->payloads[i])};
@@ -199,9 +199,9 @@ static void round_begin(struct rt_flush *flush) {
     rt_list_init(&round->loadings);
     size_t count = loadings_admit(self, mqtt_buffer_size(log->shard.loop, ROUND_BYTES));
     round->wants = rt_alloc_zero(count + 1, sizeof(*round->wants));
-    rt_list_each (node, &round->loadings) wants_add(round, loading_at(node));
+    rt_list_each (node, &round->loadings) wanted_payloads_add(round, loading_at(node));
     qsort(round->wants, round->count, sizeof(*round->wants), want_compare);
-    for (size_t i = 0; i < READS_MAX; i++) run_start(log, &round->runs[i]);
+    for (size_t i = 0; i < READS_MAX; i++) range_read_start(log, &round->runs[i]);
     if (!round->reads) round_end(log);
 }
 

@@ -33,7 +33,7 @@ static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-static uint64_t unit_of(const struct mqtt_log *log) {
+static uint64_t pass_min_bytes_of(const struct mqtt_log *log) {
     return log->shard.shards->pass_bytes_min;
 }
 
@@ -42,12 +42,12 @@ static uint64_t unit_of(const struct mqtt_log *log) {
 // Whether the log from this entry on is more than twice as large as it has to be.
 static bool is_wasteful(const struct mqtt_log *log, uint64_t entry) {
     const struct broker_own_log_extent kept = broker_own_log_extent(log->machine, entry);
-    uint64_t needed = log->payloads.bytes + 2 * log->passes.image_bytes + unit_of(log);
-    return kept.bytes + kept.ledgers * unit_of(log) / LEDGER_COST_SHARE > 2 * needed;
+    uint64_t needed = log->payloads.bytes + 2 * log->passes.image_bytes + pass_min_bytes_of(log);
+    return kept.bytes + kept.ledgers * pass_min_bytes_of(log) / LEDGER_COST_SHARE > 2 * needed;
 }
 
 static uint64_t growth_max(const struct mqtt_log *log, uint64_t units) {
-    return larger(2 * log->passes.image_bytes, units * unit_of(log));
+    return larger(2 * log->passes.image_bytes, units * pass_min_bytes_of(log));
 }
 
 static bool would_free_a_ledger(const struct mqtt_log *log) {
@@ -68,8 +68,9 @@ static bool is_due(const struct mqtt_log *log) {
         return true;
     if (since_ms < REVIEW_MS) return false;
     if (would_free_a_ledger(log)) return true;
-    return self->image_bytes >= unit_of(log) && (grown >= self->image_bytes / REVIEW_SHARE ||
-                                                 log->payloads.count < self->payload_count / 2);
+    return self->image_bytes >= pass_min_bytes_of(log) &&
+           (grown >= self->image_bytes / REVIEW_SHARE ||
+            log->payloads.count < self->payload_count / 2);
 }
 
 // IMAGES
@@ -100,43 +101,43 @@ static bool payload_images_write(struct mqtt_log *log, bool is_first_step) {
         self->payload_count = payloads->count;
         self->grown_before = log->batches.grown_bytes;
         payloads->walk = payloads->by_place.next;
-        mqtt_batch_add_life(log);
+        mqtt_batch_add_life_record(log);
     }
     for (; payloads->walk != &payloads->by_place; payloads->walk = payloads->walk->next) {
         const struct mqtt_payload *payload = mqtt_payload_at(payloads->walk);
         if (payload->number > self->last_number) break;
         if (mqtt_shard_step_is_full(&log->shard)) return false;
-        mqtt_payload_describe(log, payload, true);
+        mqtt_payload_write_record(log, payload, true);
     }
     payloads->walk = NULL;
     return true;
 }
 
 // Returns whether the feature has written its last image.
-static bool part_step(struct mqtt_log *log) {
+static bool part_images_write(struct mqtt_log *log) {
     struct mqtt_passes *self = &log->passes;
     const struct mqtt_part_kind *kind = mqtt_log_kind(log, self->part);
     const uint64_t part = self->part;
     bool is_first = !self->has_part_begun;
     self->has_part_begun = true;
-    if (is_first) mqtt_batch_add_own(log, MQTT_LOG_PART_BEGINS, false, &part, 1);
+    if (is_first) mqtt_batch_add_own_record(log, MQTT_LOG_PART_BEGINS, false, &part, 1);
     if (part == MQTT_PART_LOG) return payload_images_write(log, is_first);
     return !kind->write_images || kind->write_images(log->shard.parts[part], is_first);
 }
 
 // Each step waits for the one before it, so a pass leaves most of the log to other records.
-static void images_step(struct mqtt_waiter *waiter) {
+static void images_continue(struct mqtt_waiter *waiter) {
     struct mqtt_log *log = rt_container_of(waiter, struct mqtt_log, passes.waiter);
     struct mqtt_passes *self = &log->passes;
-    log->batches.step_end = log->batches.image_bytes + unit_of(log) / STEP_SHARE;
+    log->batches.step_end = log->batches.image_bytes + pass_min_bytes_of(log) / STEP_SHARE;
     for (; self->part < MQTT_PART_COUNT; self->part++, self->has_part_begun = false) {
-        if (mqtt_shard_step_is_full(&log->shard) || !part_step(log))
-            return mqtt_shard_wait(&log->shard, waiter, images_step);
+        if (mqtt_shard_step_is_full(&log->shard) || !part_images_write(log))
+            return mqtt_shard_wait_stored(&log->shard, waiter, images_continue);
     }
-    mqtt_batch_add_own(log, MQTT_LOG_PASS_ENDS, false, NULL, 0);
+    mqtt_batch_add_own_record(log, MQTT_LOG_PASS_ENDS, false, NULL, 0);
     log->batches.next_checkpoint = self->first_entry;
     self->phase = MQTT_PASS_STORING;
-    mqtt_shard_wait(&log->shard, waiter, on_pass_stored);
+    mqtt_shard_wait_stored(&log->shard, waiter, on_pass_stored);
 }
 
 static void images_begin(struct mqtt_log *log) {
@@ -145,7 +146,7 @@ static void images_begin(struct mqtt_log *log) {
     self->phase = MQTT_PASS_IMAGES;
     self->part = MQTT_PART_LOG;
     log->batches.image_bytes = 0;
-    mqtt_shard_wait(&log->shard, &self->waiter, images_step);
+    mqtt_shard_wait_stored(&log->shard, &self->waiter, images_continue);
 }
 
 // COPYING
@@ -158,12 +159,12 @@ static size_t oldest_collect(const struct mqtt_log *log,
         if (payload->entry >= log->passes.copy_end) break;
         oldest[count++] = payload;
         bytes += payload->size;
-        if (count == COPY_STEP_COUNT || bytes >= unit_of(log)) break;
+        if (count == COPY_STEP_COUNT || bytes >= pass_min_bytes_of(log)) break;
     }
     return count;
 }
 
-static void copy_step(struct mqtt_waiter *waiter);
+static void copying_continue(struct mqtt_waiter *waiter);
 
 // The load holds its payloads, so they are still the oldest.
 static void on_oldest_loaded(struct mqtt_payload_load *load) {
@@ -176,10 +177,10 @@ static void on_oldest_loaded(struct mqtt_payload_load *load) {
     }
     log->passes.copied_bytes += bytes;
     mqtt_log_count(log, MQTT_STATISTIC_LOG_COPIED_BYTES, (int64_t)bytes);
-    mqtt_shard_wait(&log->shard, &log->passes.waiter, copy_step);
+    mqtt_shard_wait_stored(&log->shard, &log->passes.waiter, copying_continue);
 }
 
-static void copy_step(struct mqtt_waiter *waiter) {
+static void copying_continue(struct mqtt_waiter *waiter) {
     struct mqtt_log *log = rt_container_of(waiter, struct mqtt_log, passes.waiter);
     struct mqtt_passes *self = &log->passes;
     struct mqtt_payload *oldest[COPY_STEP_COUNT];
@@ -202,14 +203,15 @@ static void pass_begin(struct mqtt_log *log) {
     struct mqtt_passes *self = &log->passes;
     uint64_t all = broker_own_log_extent(log->machine, mqtt_payloads_first_entry(log)).bytes;
     uint64_t current = broker_own_log_extent(log->machine, log->batches.next_entry).bytes;
-    if (current >= larger(unit_of(log), all / LEDGER_SHARE)) broker_own_log_roll(log->machine);
+    if (current >= larger(pass_min_bytes_of(log), all / LEDGER_SHARE))
+        broker_own_log_roll(log->machine);
     self->phase = MQTT_PASS_COPYING;
     self->has_more_to_copy = false;
     self->copy_end = log->batches.next_entry;
     self->copy_limit = self->copied_bytes + growth_max(log, HASTE);
     rt_timer_cancel(&self->timer);
-    mqtt_shard_touch(&log->shard);  // this entry waits for the new ledger
-    mqtt_shard_wait(&log->shard, &self->waiter, copy_step);
+    mqtt_shard_open_batch(&log->shard);  // this entry waits for the new ledger
+    mqtt_shard_wait_stored(&log->shard, &self->waiter, copying_continue);
 }
 
 static void size_report(struct mqtt_log *log) {

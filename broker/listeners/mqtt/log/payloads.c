@@ -75,10 +75,11 @@ void mqtt_payload_move(struct mqtt_log *log, struct mqtt_payload *payload) {
     rt_list_push_back(&log->payloads.by_place, &payload->link);
 }
 
-void mqtt_payload_describe(struct mqtt_log *log, const struct mqtt_payload *payload,
-                           bool is_image) {
+void mqtt_payload_write_record(struct mqtt_log *log, const struct mqtt_payload *payload,
+                               bool is_image) {
     const uint64_t values[] = {payload->number, payload->entry, payload->offset, payload->size};
-    mqtt_batch_add_own(log, MQTT_LOG_PAYLOAD, is_image, values, sizeof(values) / sizeof(values[0]));
+    mqtt_batch_add_own_record(log, MQTT_LOG_PAYLOAD, is_image, values,
+                              sizeof(values) / sizeof(values[0]));
 }
 
 struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard,
@@ -92,7 +93,7 @@ struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard,
     mqtt_message_write(&w, message);
     assert(w.written == size);
     mqtt_payload_move(log, payload);
-    mqtt_payload_describe(log, payload, false);
+    mqtt_payload_write_record(log, payload, false);
     return payload;
 }
 
@@ -106,7 +107,7 @@ struct rt_bytes mqtt_payload_bytes(struct mqtt_shard *shard, struct mqtt_payload
 bool mqtt_payload_peek(struct mqtt_shard *shard, struct mqtt_payload *payload,
                        struct mqtt_message *message) {
     if (!payload->cached) return false;
-    *message = mqtt_message_at(mqtt_payload_bytes(shard, payload));
+    *message = mqtt_message_decode_valid(mqtt_payload_bytes(shard, payload));
     return true;
 }
 
@@ -135,7 +136,7 @@ rt_err mqtt_payloads_apply(struct mqtt_log *log, const struct mqtt_record *recor
     return RT_OK;
 }
 
-bool mqtt_payloads_settle(struct mqtt_log *log, uint64_t first, uint64_t last) {
+bool mqtt_payloads_finish_replay(struct mqtt_log *log, uint64_t first, uint64_t last) {
     struct mqtt_payloads *self = &log->payloads;
     rt_list_splice(&self->by_place, &self->replayed);
     rt_list_each_safe (node, &self->by_place) mqtt_payload_drop(&log->shard, mqtt_payload_at(node));

@@ -7,7 +7,7 @@ enum { READ_ENTRIES = 64 };
 
 // RECORDS
 
-static rt_err life_apply(struct mqtt_log *log, struct rt_reader *r) {
+static rt_err life_record_apply(struct mqtt_log *log, struct rt_reader *r) {
     if (rt_read_varint(r) != log->shard.count) return RT_ECORRUPT;
     log->shard.created_ms = rt_read_varint(r);
     log->shard.epoch = rt_read_varint(r);
@@ -19,7 +19,7 @@ static rt_err life_apply(struct mqtt_log *log, struct rt_reader *r) {
 static rt_err own_record_apply(struct mqtt_log *log, const struct mqtt_record *record) {
     struct rt_reader r = rt_reader_over(record->body);
     switch (record->type) {
-    case MQTT_LOG_LIFE: return life_apply(log, &r);
+    case MQTT_LOG_LIFE: return life_record_apply(log, &r);
     case MQTT_LOG_PAYLOAD:
         log->passes.payload_count += record->is_image;
         return mqtt_payloads_apply(log, record);
@@ -98,14 +98,15 @@ static void replay_end(struct mqtt_log *log) {
     rt_buf_fini(&log->replay.records);
     if (log->replay.is_in_pass)
         return broker_own_log_fail(machine, "The last checkpoint of the log has no end");
-    if (!mqtt_payloads_settle(log, broker_own_log_first(machine), broker_own_log_last(machine)))
+    if (!mqtt_payloads_finish_replay(log, broker_own_log_first(machine),
+                                     broker_own_log_last(machine)))
         return broker_own_log_fail(machine, "The log has lost entries with waiting messages");
     log->passes.kept_entry = first_needed < checkpoint ? first_needed : checkpoint;
     log->batches.grown_bytes -= log->passes.image_bytes;
     if (!shard->epoch++)
         shard->created_ms = rt_machine_wall_ns(rt_loop_machine(shard->loop)) / RT_NS_PER_MS;
-    mqtt_batch_add_life(log);
-    mqtt_shard_wait(shard, &log->replay.life, on_life_stored);
+    mqtt_batch_add_life_record(log);
+    mqtt_shard_wait_stored(shard, &log->replay.life, on_life_stored);
 }
 
 static void read_fail(struct mqtt_log *log, rt_err err) {

@@ -36,13 +36,13 @@ static void answer_send(struct mqtt_waiter *waiter) {
 
 void mqtt_shard_answer(struct mqtt_shard *shard, struct broker_remote_request *request,
                        struct rt_bytes answer) {
-    if (mqtt_shard_mark(shard) == mqtt_shard_stored(shard))
+    if (mqtt_shard_current_batch(shard) == mqtt_shard_stored_batch(shard))
         return broker_remote_answer(request, NULL, answer);
     struct answer *self = RT_NEW(struct answer);
     self->request = request;
     rt_buf_append(&self->bytes, answer);
     rt_list_push_back(&mqtt_log_of(shard)->answers, &self->link);
-    mqtt_shard_wait(shard, &self->waiter, answer_send);
+    mqtt_shard_wait_stored(shard, &self->waiter, answer_send);
 }
 
 static void call_serve(struct broker_remote_request *request) {

@@ -61,8 +61,8 @@ struct mqtt_part_kind {
     bool (*write_images)(void *state, bool is_first_step);
     // Called before records are stored. The feature may add some that belong with them.
     void (*seal)(void *state);
-    // Called when mqtt_shard_stored() has grown, and the pressure may have fallen. Runs after the
-    // waiters.
+    // Called when mqtt_shard_stored_batch() has grown, and the pressure may have fallen. Runs after
+    // the waiters.
     void (*stored)(void *state);
     // Serves a call from mqtt_shard_call(). The feature replies at once or later.
     void (*serve)(void *state, struct broker_remote_request *request);
@@ -137,19 +137,19 @@ void mqtt_record_end(struct mqtt_shard *shard);
 bool mqtt_shard_step_is_full(const struct mqtt_shard *shard);
 // Makes the log write something, even without a record. Once that is stored, it proves that this
 // broker owned the shard at the time of this call.
-void mqtt_shard_touch(struct mqtt_shard *shard);
+void mqtt_shard_open_batch(struct mqtt_shard *shard);
 // Asks for a pass within some seconds, after which no replay reads the records up to here.
 void mqtt_shard_want_pass(struct mqtt_shard *shard);
 // Whether several MiB wait for storage. Features then take no new work, until this is false in
 // their `stored`.
-bool mqtt_shard_is_pressed(const struct mqtt_shard *shard);
+bool mqtt_shard_is_backlogged(const struct mqtt_shard *shard);
 
 // WAITING. Marks grow, and begin at 0 in each life of a shard.
 
-// Everything that was added so far is stored when mqtt_shard_stored() has reached the result.
+// Everything that was added so far is stored when mqtt_shard_stored_batch() has reached the result.
 // Within `apply` this includes the record that is being applied.
-uint64_t mqtt_shard_mark(const struct mqtt_shard *shard);
-uint64_t mqtt_shard_stored(const struct mqtt_shard *shard);
+uint64_t mqtt_shard_current_batch(const struct mqtt_shard *shard);
+uint64_t mqtt_shard_stored_batch(const struct mqtt_shard *shard);
 // The number of the newest stored entry. Unlike a mark, it grows over all lives of the shard.
 uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard);
 
@@ -170,8 +170,8 @@ struct mqtt_waiter {
 };
 // `done` runs when the present mark is stored: in a later callback, in the order of these calls,
 // and never if the shard closes first. The waiter must not be waiting.
-void mqtt_shard_wait(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
-                     void (*done)(struct mqtt_waiter *waiter));
+void mqtt_shard_wait_stored(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
+                            void (*done)(struct mqtt_waiter *waiter));
 void mqtt_waiter_cancel(struct mqtt_waiter *waiter);  // harmless if it does not wait
 
 // CALLS TO A FEATURE of a shard on any loop or broker, by the rules of remote.h

@@ -117,7 +117,7 @@ void mqtt_job_end_session(struct mqtt_job *job) {
 
 static const char no_retained[] = "The topic has no retained message";
 
-static void retained_ask(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
+static void retained_query(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
     const struct rt_bytes name = mqtt_json_text(job->question, "topic");
     if (!proto_mqtt_name_is_valid(name))
         return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
@@ -130,10 +130,10 @@ static void on_retained_deleted(struct mqtt_job *job) {
 }
 
 void mqtt_job_delete_retained(struct mqtt_job *job) {
-    retained_ask(job, "deleteRetained", on_retained_deleted);
+    retained_query(job, "deleteRetained", on_retained_deleted);
 }
 
-static void on_reading_checked(struct broker_permission *permission, rt_err err) {
+static void on_read_permission(struct broker_permission *permission, rt_err err) {
     struct mqtt_job *job = rt_container_of(permission, struct mqtt_job, permission);
     if (err == RT_EACCESS || err == RT_ENOTFOUND)
         return mqtt_job_refuse(job, BROKER_MANAGE_FORBIDDEN,
@@ -153,17 +153,17 @@ static void on_retained_found(struct mqtt_job *job) {
     if (!json_object_get(message, "size"))
         return mqtt_job_refuse(job, BROKER_MANAGE_NOT_FOUND, "%s", no_retained);
     if (broker_principal_is_superuser(job->call->principal))
-        return on_reading_checked(&job->permission, RT_OK);
+        return on_read_permission(&job->permission, RT_OK);
     if (rt_bytes_equal(origin, MQTT_DEFAULT_ORIGIN))
         origin = rt_bytes_of(
             rt_arena_print(&job->arena, "persistent://%s/" MQTT_DEFAULT_TOPIC, job->call->space));
     if (!origin.size || broker_name_parse(origin, &name))
-        return on_reading_checked(&job->permission, RT_EACCESS);
+        return on_read_permission(&job->permission, RT_EACCESS);
     broker_permission_check(&job->permission, job->call->principal,
                             &(struct broker_access){.action = BROKER_CONSUME, .topic = &name},
-                            on_reading_checked);
+                            on_read_permission);
 }
 
 void mqtt_job_get_retained(struct mqtt_job *job) {
-    retained_ask(job, "retainedMessage", on_retained_found);
+    retained_query(job, "retainedMessage", on_retained_found);
 }

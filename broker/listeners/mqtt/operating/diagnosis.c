@@ -123,7 +123,7 @@ static json_t *totals_of(const json_t *answers) {
     return result;
 }
 
-static json_t *spaces_of(const struct mqtt_endpoints *endpoints) {
+static json_t *namespaces_json(const struct mqtt_endpoints *endpoints) {
     json_t *spaces = json_array();
     for (size_t i = 0; i < endpoints->count; i++) {
         const char *space = endpoints->items[i].space;
@@ -145,7 +145,7 @@ static void shards_report(struct mqtt_job *job) {
         json_object_del(shard, "full");
         json_object_set_new(shard, "shard", json_integer((json_int_t)i));
     }
-    json_object_set_new(result, "namespaces", spaces_of(job->server->endpoints));
+    json_object_set_new(result, "namespaces", namespaces_json(job->server->endpoints));
     json_object_set_new(result, "findings", findings);
     json_object_set(result, "shards", job->answers);
     mqtt_job_answer(job, result);
@@ -217,7 +217,7 @@ static const struct advice {
       {0},
 };
 
-static void offline_add(json_t *findings, const json_t *subscriptions) {
+static void offline_finding_add(json_t *findings, const json_t *subscriptions) {
     const size_t count = json_array_size(subscriptions);
     size_t keeping = 0;
     for (size_t i = 0; i < count; i++)
@@ -231,7 +231,7 @@ static void offline_add(json_t *findings, const json_t *subscriptions) {
                     : " Messages with QoS 1 and 2 wait for it; messages with QoS 0 do not.");
 }
 
-static void mismatch_add(json_t *findings, const json_t *others) {
+static void mismatch_finding_add(json_t *findings, const json_t *others) {
     struct rt_buf filters = {0};
     for (size_t i = 0; i < json_array_size(others) && i < NAMED_FILTERS_MAX; i++)
         rt_buf_print(&filters, "%s '%s'", i ? "," : " It has",
@@ -245,7 +245,7 @@ static void mismatch_add(json_t *findings, const json_t *others) {
 
 static void session_check(json_t *findings, const json_t *session) {
     if (strcmp(text_of(session, "state"), "offline") == 0)
-        offline_add(findings, json_object_get(session, "subscriptions"));
+        offline_finding_add(findings, json_object_get(session, "subscriptions"));
     for (const struct advice *advice = state_advice; advice->kind; advice++) {
         if (strcmp(text_of(session, "state"), advice->kind) == 0)
             finding_add(findings, advice->kind, "%s", advice->text);
@@ -253,7 +253,7 @@ static void session_check(json_t *findings, const json_t *session) {
     if (!mqtt_json_number(session, "subscriptionCount"))
         finding_add(findings, "noSubscription", "The session has no subscription.");
     else if (!json_array_size(json_object_get(session, "subscriptions")))
-        mismatch_add(findings, json_object_get(session, "otherSubscriptions"));
+        mismatch_finding_add(findings, json_object_get(session, "otherSubscriptions"));
     for (const struct advice *advice = drop_advice; advice->kind; advice++) {
         json_int_t count = mqtt_json_number(json_object_get(session, "dropped"), advice->kind);
         if (count)
@@ -288,8 +288,9 @@ static rt_err filter_permission(const struct mqtt_rules *rules, const struct mqt
     return mqtt_check_delivery(rules, actor, &message);
 }
 
-static void refusal_add(json_t *findings, const char *kind, const struct broker_ruling *ruling,
-                        const char *action, const char *name) {
+static void refusal_finding_add(json_t *findings, const char *kind,
+                                const struct broker_ruling *ruling, const char *action,
+                                const char *name) {
     struct rt_buf text = {0};
     rt_buf_print(&text, "The device is not permitted to %s '%s'.", action, name);
     if (ruling->verdict == BROKER_RULES_DENY && ruling->rule) {
@@ -307,11 +308,12 @@ static void filter_check(json_t *findings, const struct mqtt_rules *rules,
     if (!actor) return;
     actor->access_cache->ruling = (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
     if (filter_permission(rules, actor, rt_bytes_of(filter)) == RT_EACCESS)
-        refusal_add(findings, "notPermitted", &actor->access_cache->ruling, "receive", filter);
+        refusal_finding_add(findings, "notPermitted", &actor->access_cache->ruling, "receive",
+                            filter);
 }
 
 // Logins are checked before a shard hears of the device, so only the log knows of a refused one.
-static void absence_add(json_t *findings, const struct mqtt_actor *actor, rt_err refusal) {
+static void absence_finding_add(json_t *findings, const struct mqtt_actor *actor, rt_err refusal) {
     finding_add(
         findings, "noSession", "The namespace has no session with this client id.%s%s",
         !actor    ? " Give the device's role to check its permissions."
@@ -342,13 +344,13 @@ static void explanation_report(struct mqtt_job *job) {
     if (session)
         session_check(findings, session);
     else
-        absence_add(findings, actor, refusal);
+        absence_finding_add(findings, actor, refusal);
     if (given_role.size && !rt_bytes_equal(given_role, device.role))
         finding_add(findings, "otherRole",
                     "The session belongs to another role. End it, or the device is refused.");
     if (refusal == RT_EACCESS)
-        refusal_add(findings, "mayNotConnect", &access_cache.ruling, "connect with the client id",
-                    text_of(job->question, "clientId"));
+        refusal_finding_add(findings, "mayNotConnect", &access_cache.ruling,
+                            "connect with the client id", text_of(job->question, "clientId"));
     if (*topic) filter_check(findings, rules, actor, topic);
     for (size_t i = 0; !*topic && i < json_array_size(subscriptions); i++)
         filter_check(findings, rules, actor, text_of(json_array_get(subscriptions, i), "filter"));

@@ -10,22 +10,22 @@
 
 // SHOWING
 
-static void rules_show(struct mqtt_job *job) {
+static void rules_answer(struct mqtt_job *job) {
     json_t *rules = json_object_get(job->watch.rules->snapshot.document, "rules");
     mqtt_job_answer(job, rules ? json_incref(rules) : json_array());
 }
 
 void mqtt_job_get_rules(struct mqtt_job *job) {
-    mqtt_job_read_rules(job, rules_show);
+    mqtt_job_read_rules(job, rules_answer);
 }
 
-static void permissions_show(struct mqtt_job *job) {
+static void permissions_answer(struct mqtt_job *job) {
     const json_t *document = job->watch.rules->snapshot.document;
     mqtt_job_answer(job, json_incref(json_object_get(document, "permissions")));
 }
 
 void mqtt_job_get_permissions(struct mqtt_job *job) {
-    mqtt_job_read_rules(job, permissions_show);
+    mqtt_job_read_rules(job, permissions_answer);
 }
 
 // FORMER RULES. The ends of their topics are read after the change is stored, so that they include
@@ -38,7 +38,8 @@ static void former_rules_trim(const struct mqtt_job *job, json_t *document) {
                     job->call->space, count);
 }
 
-static rt_err ends_change(struct broker_document_edit *edit, json_t *document, struct rt_why *why) {
+static rt_err topic_ends_set(struct broker_document_edit *edit, json_t *document,
+                             struct rt_why *why) {
     const struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     (void)why;
     mqtt_former_rules_set_ends(document, job->replaced, job->search.ends);
@@ -66,18 +67,18 @@ static void on_ends_stored(struct broker_document_edit *edit, enum broker_manage
     change_finish(job);
 }
 
-static void on_ends(struct mqtt_ends_search *search) {
+static void on_topic_ends(struct mqtt_ends_search *search) {
     struct mqtt_job *job = rt_container_of(search, struct mqtt_job, search);
-    job->edit = (struct broker_document_edit){.change = ends_change, .done = on_ends_stored};
+    job->edit = (struct broker_document_edit){.change = topic_ends_set, .done = on_ends_stored};
     broker_document_edit_start(&job->edit, job->server->service, MQTT_DOCUMENT_NAME,
                                job->call->space);
 }
 
-static void ends_find(struct mqtt_job *job) {
+static void topic_ends_find(struct mqtt_job *job) {
     struct mqtt_document *former = rt_arena_zero(&job->arena, 1, sizeof(*former));
     if (!job->replaced || mqtt_document_parse(job->replaced, job->space, &job->arena, former, NULL))
         return mqtt_job_answer(job, NULL);
-    mqtt_ends_search_start(&job->search, job->server->service, former, on_ends);
+    mqtt_ends_search_start(&job->search, job->server->service, former, on_topic_ends);
 }
 
 static void former_rules_keep(struct mqtt_job *job, json_t *document) {
@@ -116,10 +117,10 @@ static void on_stored(struct broker_document_edit *edit, enum broker_manage_erro
     rt_log_info("mqtt", "changed a namespace namespace=%s operation=%s", job->call->space,
                 job->call->operation);
     bool has_rules = json_object_get(job->result, "rules") != NULL;
-    broker_definitions_note(job->server->service, job->space,
-                            has_rules ? MQTT_RULES_KIND : MQTT_PERMISSIONS_KIND,
-                            has_rules ? "rules" : "permissions", true);
-    ends_find(job);
+    broker_definitions_notify(job->server->service, job->space,
+                              has_rules ? MQTT_RULES_KIND : MQTT_PERMISSIONS_KIND,
+                              has_rules ? "rules" : "permissions", true);
+    topic_ends_find(job);
 }
 
 static void members_store(struct mqtt_job *job) {
@@ -140,7 +141,7 @@ void mqtt_job_store_members(struct mqtt_job *job, json_t *members) {
 }
 
 // Makes the body the new value of a member. Returns false after refusing the job.
-static bool body_take(struct mqtt_job *job, const char *key, struct mqtt_document *document) {
+static bool body_parse(struct mqtt_job *job, const char *key, struct mqtt_document *document) {
     struct rt_why why = {{0}};
     job->result = json_pack("{s:O?}", key, job->call->body);
     if (!mqtt_document_parse(job->result, job->space, &job->arena, document, &why)) return true;
@@ -172,7 +173,7 @@ static rt_err patterns_admit(const struct broker_config *config,
 void mqtt_job_set_permissions(struct mqtt_job *job) {
     struct mqtt_document document;
     struct rt_why why = {{0}};
-    if (!body_take(job, "permissions", &document)) return;
+    if (!body_parse(job, "permissions", &document)) return;
     if (patterns_admit(job->server->config, &document, &why))
         return mqtt_job_refuse(job, BROKER_MANAGE_INVALID, "%s", why.text);
     members_store(job);
@@ -196,7 +197,7 @@ struct rules_check {
     size_t index;  // of the rule that is being checked
 };
 
-static void rules_check_on(struct mqtt_job *job);
+static void rules_check_continue(struct mqtt_job *job);
 
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct mqtt_job *job = rt_container_of(permission, struct mqtt_job, permission);
@@ -208,13 +209,13 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
         err = broker_permission_decide_further(permission, job->call->principal, &consuming);
     if (err && err != RT_EACCESS && err != RT_ENOTFOUND)
         return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "%s", broker_no_metadata);
-    if (!err) return rules_check_on(job);
+    if (!err) return rules_check_continue(job);
     mqtt_job_refuse(job, BROKER_MANAGE_FORBIDDEN,
                     "rule %zu: your role needs the permission to %s on %s", check->index,
                     lacks_produce ? "produce" : "consume", (const char *)rule->topic.full.data);
 }
 
-static void rules_check_on(struct mqtt_job *job) {
+static void rules_check_continue(struct mqtt_job *job) {
     struct rules_check *check = job->state;
     for (; check->index < check->document.rule_count; check->index++) {
         const struct mqtt_rule *rule = &check->document.rules[check->index];
@@ -230,9 +231,9 @@ static void rules_check_on(struct mqtt_job *job) {
 void mqtt_job_set_rules(struct mqtt_job *job) {
     const struct broker_principal *principal = job->call->principal;
     struct rules_check *check = job->state = rt_arena_zero(&job->arena, 1, sizeof(*check));
-    if (!body_take(job, "rules", &check->document)) return;
+    if (!body_parse(job, "rules", &check->document)) return;
     json_t *setter = json_pack("{s:o*,s:o}", "role", json_string(principal->role), "roleList",
                                rt_json_text(broker_role_list_bytes(principal->lists.client)));
     json_object_set_new(job->result, "rulesSetBy", setter);
-    rules_check_on(job);
+    rules_check_continue(job);
 }

@@ -36,7 +36,7 @@ static void on_rules(struct mqtt_rules_watch *watch) {
     if (!broker_fan_out_is_active(&job->shards)) broker_steps_resume(&job->steps);
 }
 
-static void reading_finish(struct broker_steps *steps, rt_err err) {
+static void rules_read_finish(struct broker_steps *steps, rt_err err) {
     struct mqtt_job *job = rt_container_of(steps, struct mqtt_job, steps);
     if (err)
         return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE,
@@ -47,13 +47,13 @@ static void reading_finish(struct broker_steps *steps, rt_err err) {
 void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next) {
     job->next = next;
     job->watch.is_fresh = true;
-    broker_steps_wait(&job->steps, TIMEOUT_MS, reading_finish);
+    broker_steps_wait(&job->steps, TIMEOUT_MS, rules_read_finish);
     mqtt_rules_watch_start(&job->watch, job->server->service, job->space, on_rules);
 }
 
 // SHARDS. A shard that moves or replays is asked again until the deadline.
 
-static void asking_finish(struct broker_steps *steps, rt_err err) {
+static void shard_query_finish(struct broker_steps *steps, rt_err err) {
     struct mqtt_job *job = rt_container_of(steps, struct mqtt_job, steps);
     const char *failure =
         json_string_value(json_object_get(json_array_get(job->answers, 0), "failure"));
@@ -91,7 +91,7 @@ static bool shard_call_prepare(struct broker_fan_out *shards, size_t index,
     return true;
 }
 
-static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, uint32_t count) {
+static void shards_query(struct mqtt_job *job, const char *ask, uint32_t first, uint32_t count) {
     struct rt_buf question = {0};
     json_object_set_new(job->question, "ask", json_string(ask));
     rt_json_print(job->question, &question);
@@ -106,7 +106,7 @@ static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, ui
                                           .prepare = shard_call_prepare,
                                           .answered = on_answer,
                                           .done = on_all_answered};
-    broker_steps_wait(&job->steps, TIMEOUT_MS, asking_finish);
+    broker_steps_wait(&job->steps, TIMEOUT_MS, shard_query_finish);
     (void)broker_fan_out_start(job->server->service, &job->shards);  // `count` is not 0
 }
 
@@ -114,7 +114,7 @@ void mqtt_job_ask_shard(struct mqtt_job *job, const char *ask, uint32_t placemen
                         mqtt_job_fn *next) {
     job->next = next;
     job->needs_answer = true;
-    shards_ask(job, ask, placement, 1);
+    shards_query(job, ask, placement, 1);
 }
 
 void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
@@ -123,7 +123,7 @@ void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn 
         return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The MQTT shards are starting");
     job->next = next;
     job->needs_answer = false;
-    shards_ask(job, ask, 0, count);
+    shards_query(job, ask, 0, count);
 }
 
 void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {

@@ -31,7 +31,8 @@ static const struct {
     {"DELETE/retained", mqtt_job_delete_retained},
 };
 
-static void call_run(struct broker_operator_door *door, struct broker_operator_call *call) {
+static void operation_dispatch(struct broker_operator_door *door,
+                               struct broker_operator_call *call) {
     struct mqtt_server *server = rt_container_of(door, struct mqtt_operating, door)->server;
     for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
         if (strcmp(operations[i].name, call->operation) == 0)
@@ -43,9 +44,9 @@ static void call_run(struct broker_operator_door *door, struct broker_operator_c
 void mqtt_operating_open(struct mqtt_server *server) {
     const struct broker_remote_handler handler = {.name = MQTT_QUESTIONS_HANDLER,
                                                   .machines = server->shards->machines,
-                                                  .run = mqtt_question_answer};
+                                                  .run = mqtt_query_answer};
     struct mqtt_operating *self = server->operating = RT_NEW(struct mqtt_operating);
-    *self = (struct mqtt_operating){{.listener = MQTT_LISTENER, .run = call_run}, server};
+    *self = (struct mqtt_operating){{.listener = MQTT_LISTENER, .run = operation_dispatch}, server};
     broker_remote_handler_add(server->service, &handler);
     mqtt_replicated_kinds_register(server);
     broker_operator_door_open(&self->door, server->service);

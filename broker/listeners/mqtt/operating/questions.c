@@ -162,14 +162,15 @@ static json_t *answer_with_sources(const struct question *question) {
     return json_pack("{s:o}", "sources", sources);
 }
 
-static json_t *session_show(const struct question *question) {
+static json_t *session_describe(const struct question *question) {
     const struct rt_bytes name = mqtt_json_text(question->members, "topic");
     struct mqtt_session_details details;
     struct rt_arena arena = {0};
     if (name.size && !proto_mqtt_name_is_valid(name)) return NULL;
     json_t *answer = answer_with_sources(question);
-    if (mqtt_shard_show_session(question->shard, question->space,
-                                mqtt_json_text(question->members, "clientId"), &arena, &details)) {
+    if (mqtt_shard_describe_session(question->shard, question->space,
+                                    mqtt_json_text(question->members, "clientId"), &arena,
+                                    &details)) {
         json_t *session = session_json(&details.view);
         number_set(session, "shard", question->shard->index);
         json_t *matching = subscriptions_json(&details, name);
@@ -211,8 +212,8 @@ static json_t *retained_list(const struct question *question) {
     return page_fill(question, retained_append);
 }
 
-static void retained_show(struct broker_remote_request *request,
-                          const struct mqtt_message *message) {
+static void retained_answer(struct broker_remote_request *request,
+                            const struct mqtt_message *message) {
     json_t *answer = json_object();
     struct rt_buf text = {0};
     if (message) {
@@ -294,12 +295,9 @@ static const struct kind {
     json_t *(*answer)(const struct question *question);  // NULL: the question is invalid
     bool waits_for_log;
 } kinds[] = {
-    {"sessions", sessions_list, false},
-    {"session", session_show, false},
-    {"endSession", session_end, true},
-    {"retained", retained_list, false},
-    {"deleteRetained", retained_delete, true},
-    {"totals", totals_get, false},
+    {"sessions", sessions_list, false},        {"session", session_describe, false},
+    {"endSession", session_end, true},         {"retained", retained_list, false},
+    {"deleteRetained", retained_delete, true}, {"totals", totals_get, false},
     {"shard", shard_describe, true},  // A shard that cannot store must not look healthy.
 };
 
@@ -310,7 +308,7 @@ static const struct kind *kind_find(struct rt_bytes name) {
     return NULL;
 }
 
-void mqtt_question_answer(struct broker_remote_request *request) {
+void mqtt_query_answer(struct broker_remote_request *request) {
     static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
                                                   "The shard does not understand the request"};
     json_t *members = NULL;
@@ -321,7 +319,7 @@ void mqtt_question_answer(struct broker_remote_request *request) {
     const struct rt_bytes topic = mqtt_json_text(members, "topic");
     if (rt_bytes_equal(mqtt_json_text(members, "ask"), RT_BYTES_LITERAL("retainedMessage")) &&
         proto_mqtt_name_is_valid(topic)) {
-        mqtt_retained_read(question.shard, question.space, topic, request, retained_show);
+        mqtt_retained_read(question.shard, question.space, topic, request, retained_answer);
         return json_decref(members);
     }
     const struct kind *kind = kind_find(mqtt_json_text(members, "ask"));

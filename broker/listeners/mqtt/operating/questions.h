@@ -9,7 +9,7 @@
 
 #define MQTT_QUESTIONS_HANDLER "mqtt.operating"
 
-void mqtt_question_answer(struct broker_remote_request *request);
+void mqtt_query_answer(struct broker_remote_request *request);
 
 // Empty or 0 if the object lacks the member.
 static inline struct rt_bytes mqtt_json_text(const json_t *object, const char *key) {

@@ -32,13 +32,13 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     rt_write_varint(mqtt_record_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
                     (found > self->epoch ? found : self->epoch) + 1);
     mqtt_record_end(self->shard);
-    self->epoch_mark = mqtt_shard_mark(self->shard);
+    self->epoch_mark = mqtt_shard_current_batch(self->shard);
     self->next_sequence = self->epoch << MQTT_EPOCH_SHIFT;
 }
 
 // Gives a message its sequence id. It is sent only under the shard's lease, since a partition
 // learns that the shard has moved only from the next owner's first message.
-static void message_number(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
+static void message_assign_sequence(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
     struct mqtt_publishing *self = line->publishing;
     if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) epoch_begin(self, 0);
     outgoing->sequence = self->next_sequence++;
@@ -51,15 +51,16 @@ static void message_number(struct mqtt_line *line, struct mqtt_outgoing *outgoin
         mqtt_record_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_BINDING), outgoing,
         line->outlet->partitions.name.full, line->partition);
     mqtt_record_end(self->shard);
-    outgoing->mark = mqtt_shard_mark(self->shard);
+    outgoing->mark = mqtt_shard_current_batch(self->shard);
 }
 
-static void waiting_number(struct mqtt_line *line) {
+static void waiting_assign_sequences(struct mqtt_line *line) {
     bool is_kept = false;
     for (struct mqtt_outgoing *next; (next = mqtt_outgoing_first(&line->waiting));) {
-        if (next->topic && !is_kept) is_kept = mqtt_feed_topic_keeps(next->topic, line->partition);
+        if (next->topic && !is_kept)
+            is_kept = mqtt_feed_topic_ensure_held(next->topic, line->partition);
         if (next->topic && !is_kept) return;
-        message_number(line, next);
+        message_assign_sequence(line, next);
     }
 }
 
@@ -85,7 +86,7 @@ static void failure_log(const struct mqtt_line *line, const char *why) {
                     shard->index, (int)topic.size, (const char *)topic.data, line->partition, why);
 }
 
-static void hindrance_note(struct broker_writer_owner *owner, const char *why) {
+static void blocked_reason_set(struct broker_writer_owner *owner, const char *why) {
     struct mqtt_line *line = rt_container_of(owner, struct mqtt_line, owner);
     rt_buf_clear(&line->hindrance);
     rt_buf_append(&line->hindrance, rt_bytes_of(why));
@@ -97,7 +98,7 @@ static void writer_fail(struct mqtt_line *line, const struct broker_handle_resul
     if (refusal_code(result->status) || line->failures == QUIET_FAILURES ||
         result->status == BROKER_HANDLE_QUOTA || result->status == BROKER_HANDLE_UNAVAILABLE)
         failure_log(line, result->why);
-    hindrance_note(&line->owner, result->why);
+    blocked_reason_set(&line->owner, result->why);
     mqtt_line_step_later(line);
 }
 
@@ -128,9 +129,9 @@ static void failure_handle(struct mqtt_line *line) {
 // Makes a receipt count only after a write to the shard's log. Once its successor has used higher
 // ids, a former owner gets "duplicate" receipts for messages that were never stored. After its
 // lease it may also get a receipt from a topic that the successor has stopped reading.
-static void receipt_prove(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
-    mqtt_shard_touch(self->shard);
-    outgoing->mark = mqtt_shard_mark(self->shard);
+static void receipt_await_log(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
+    mqtt_shard_open_batch(self->shard);
+    outgoing->mark = mqtt_shard_current_batch(self->shard);
     rt_list_remove(&outgoing->link);
     rt_list_push_back(&self->unproven, &outgoing->link);
 }
@@ -147,7 +148,7 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     if (!status) mqtt_outgoing_forward(outgoing, written->is_duplicate);
     if (written->is_duplicate ||
         (!status && outgoing->topic && mqtt_shard_lease_mark(line->publishing->shard)))
-        return receipt_prove(line->publishing, outgoing);
+        return receipt_await_log(line->publishing, outgoing);
     mqtt_outgoing_finish(outgoing, refusal_code(status));
 }
 
@@ -171,9 +172,9 @@ static enum broker_handle_status message_send(struct mqtt_line *line,
     return broker_writer_publish(line->writer, &converted, &outgoing->write, on_written);
 }
 
-static void numbered_send(struct mqtt_line *line, const struct mqtt_rules *rules) {
+static void sequenced_send(struct mqtt_line *line, const struct mqtt_rules *rules) {
     struct mqtt_publishing *self = line->publishing;
-    uint64_t stored = mqtt_shard_stored(self->shard);
+    uint64_t stored = mqtt_shard_stored_batch(self->shard);
     rt_list_remove(&line->gated_link);
     for (struct mqtt_outgoing *next; (next = mqtt_outgoing_first(&line->numbered));) {
         if (line->sent_count == SENT_MAX) return;
@@ -228,22 +229,22 @@ static void writer_open(struct mqtt_line *line) {
     rt_buf_fini(&topic);
 }
 
-static void line_step(struct rt_flush *flush) {
+static void line_advance(struct rt_flush *flush) {
     struct mqtt_line *line = rt_container_of(flush, struct mqtt_line, step);
     const struct mqtt_rules *rules = mqtt_feed_rules(line->outlet->publisher->feed);
     if (line->failure) return failure_handle(line);
     if (!rules || rt_timer_is_armed(&line->pause) || mqtt_line_is_idle(line)) return;
     if (!line->writer) writer_open(line);
     if (!line->is_open) return;
-    waiting_number(line);
-    numbered_send(line, rules);
+    waiting_assign_sequences(line);
+    sequenced_send(line, rules);
 }
 
 static void on_pause_end(struct rt_timer *timer) {
     mqtt_line_step_later(rt_container_of(timer, struct mqtt_line, pause));
 }
 
-struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition) {
+struct mqtt_line *mqtt_line_ensure(struct mqtt_outlet *outlet, int32_t partition) {
     struct mqtt_line *line = NULL;
     HASH_FIND(hh, outlet->lines, &partition, sizeof(partition), line);
     if (line) return line;
@@ -253,12 +254,12 @@ struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition) {
     line->publishing = outlet->publisher->publishing;
     line->partition = partition;
     line->owner = (struct broker_writer_owner){
-        .opened = on_opened, .ended = on_ended, .interrupted = hindrance_note};
+        .opened = on_opened, .ended = on_ended, .interrupted = blocked_reason_set};
     rt_list_init(&line->sent);
     rt_list_init(&line->numbered);
     rt_list_init(&line->waiting);
     rt_list_init(&line->gated_link);
-    rt_flush_init(&line->step, line_step, "mqtt.publish");
+    rt_flush_init(&line->step, line_advance, "mqtt.publish");
     rt_timer_init(&line->pause, line->publishing->shard->loop, on_pause_end, "mqtt.publish_pause");
     HASH_ADD(hh, outlet->lines, partition, sizeof(partition), line);
     return line;

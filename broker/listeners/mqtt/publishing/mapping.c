@@ -15,7 +15,8 @@ struct mqtt_used_mapping {
     uint32_t value;
 };
 
-static struct mqtt_used_mapping *used_find(const struct mqtt_publishing *self, uint32_t key) {
+static struct mqtt_used_mapping *used_mapping_find(const struct mqtt_publishing *self,
+                                                   uint32_t key) {
     struct mqtt_used_mapping *used = NULL;
     HASH_FIND(hh, self->mappings, &key, sizeof(key), used);
     return used;
@@ -26,7 +27,7 @@ static struct mqtt_used_mapping *used_find(const struct mqtt_publishing *self, u
 
 void mqtt_mappings_apply(struct mqtt_publishing *self, uint64_t number) {
     uint32_t key = (uint32_t)(number >> VALUE_BITS);
-    struct mqtt_used_mapping *used = used_find(self, key);
+    struct mqtt_used_mapping *used = used_mapping_find(self, key);
     if (!used) {
         used = RT_NEW(struct mqtt_used_mapping);
         used->key = key;
@@ -42,7 +43,7 @@ static void record_add(struct mqtt_publishing *self, uint32_t key, uint32_t valu
                         numbers[i]);
         mqtt_record_end(self->shard);
     }
-    self->epoch_mark = mqtt_shard_mark(self->shard);
+    self->epoch_mark = mqtt_shard_current_batch(self->shard);
 }
 
 void mqtt_mappings_write_images(const struct mqtt_publishing *self) {
@@ -115,10 +116,10 @@ static void catch_up_ensure(struct mqtt_mapping *self) {
 
 bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value) {
     struct mqtt_publishing *publishing = mapping->publisher->publishing;
-    if (!mapping->used) mapping->used = used_find(publishing, mapping->key);
+    if (!mapping->used) mapping->used = used_mapping_find(publishing, mapping->key);
     if (!mapping->used || (mapping->may_change && mapping->used->value != value)) {
         record_add(publishing, mapping->key, value);
-        mapping->used = used_find(publishing, mapping->key);
+        mapping->used = used_mapping_find(publishing, mapping->key);
     }
     if (mapping->used->value != value) return false;
     mapping->may_change = false;

@@ -15,8 +15,8 @@ struct mqtt_sender {
 
 // INTENTS
 
-static struct mqtt_sender *sender_of(struct mqtt_publisher *publisher, struct rt_bytes client,
-                                     bool creates) {
+static struct mqtt_sender *sender_find_or_add(struct mqtt_publisher *publisher,
+                                              struct rt_bytes client, bool creates) {
     unsigned hash = (unsigned)rt_siphash(publisher->publishing->secret, 0, client);
     const void *key = client.size ? (const void *)client.data : "";
     struct mqtt_sender *sender = NULL;
@@ -34,7 +34,8 @@ void mqtt_intent_attach(struct mqtt_outgoing *outgoing, uint64_t number) {
     struct mqtt_intent *intent = outgoing->intent = RT_NEW(struct mqtt_intent);
     intent->number = number;
     intent->outgoing = outgoing;
-    intent->sender = sender_of(outgoing->publisher, mqtt_outgoing_message(outgoing).client, true);
+    intent->sender =
+        sender_find_or_add(outgoing->publisher, mqtt_outgoing_message(outgoing).client, true);
     rt_list_init(&intent->waiters);
     rt_list_push_back(&intent->sender->intents, &intent->link);
     HASH_ADD(hh, publishing->intents, number, sizeof(number), intent);
@@ -88,7 +89,8 @@ static void intent_end(struct mqtt_intent *intent, uint8_t code, struct rt_list 
 
 bool mqtt_publish_await_intents(struct mqtt_publisher *publisher, struct rt_bytes client,
                                 struct mqtt_publish *publish, mqtt_published_fn *done) {
-    struct mqtt_sender *sender = publisher->senders ? sender_of(publisher, client, false) : NULL;
+    struct mqtt_sender *sender =
+        publisher->senders ? sender_find_or_add(publisher, client, false) : NULL;
     if (!sender) return false;
     *publish = (struct mqtt_publish){.done = done};
     rt_list_push_back(&rt_container_of(sender->intents.prev, struct mqtt_intent, link)->waiters,
@@ -114,7 +116,7 @@ struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t
 }
 
 struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing) {
-    return mqtt_message_at(RT_BYTES(outgoing->message, outgoing->size));
+    return mqtt_message_decode_valid(RT_BYTES(outgoing->message, outgoing->size));
 }
 
 void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes topic) {
@@ -139,7 +141,7 @@ void mqtt_outgoings_free(struct rt_list *list) {
 // Returns the bytes that count as pressure. Messages that wait for a full queue are left out up to
 // a limit, so that other devices can go on. New ones for that queue are refused long before that
 // limit.
-static size_t pressing_bytes(const struct mqtt_publisher *publisher) {
+static size_t backpressure_bytes(const struct mqtt_publisher *publisher) {
     const size_t most = STALLED_FACTOR * publisher->bytes_max;
     return publisher->messages.bytes -
            (publisher->stalled_bytes < most ? publisher->stalled_bytes : most);
@@ -175,7 +177,7 @@ void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
         intent_end(outgoing->intent, code, &due);
     else
         mqtt_outgoing_free(outgoing);
-    bool has_room = pressing_bytes(publisher) < publisher->bytes_max / 4 * 3;
+    bool has_room = backpressure_bytes(publisher) < publisher->bytes_max / 4 * 3;
     if (publisher->was_full && has_room) rt_flush_later(publisher->shard->loop, &publisher->step);
     if (publish) {
         publish->outgoing = NULL;
@@ -206,8 +208,8 @@ void mqtt_outgoings_finish(struct rt_list *list, uint8_t code) {
 }
 
 bool mqtt_publisher_is_full(struct mqtt_publisher *publisher) {
-    bool is_full =
-        pressing_bytes(publisher) > publisher->bytes_max || mqtt_feed_is_behind(publisher->feed);
+    bool is_full = backpressure_bytes(publisher) > publisher->bytes_max ||
+                   mqtt_feed_is_behind(publisher->feed);
     publisher->was_full |= is_full;
     return is_full;
 }

@@ -11,7 +11,7 @@ static rt_err intent_apply(struct mqtt_publishing *self, uint64_t number, struct
         !(self->shard->is_serving || broker_namespace_is_valid(space)))
         return RT_ECORRUPT;
     struct mqtt_outgoing *outgoing =
-        mqtt_outgoing_new(mqtt_publisher_of(self->shard, space), encoded.size);
+        mqtt_outgoing_new(mqtt_publisher_ensure(self->shard, space), encoded.size);
     memcpy(outgoing->message, encoded.data, encoded.size);
     mqtt_intent_attach(outgoing, number);
     outgoing->intent->packet_id = packet_id;
@@ -100,12 +100,12 @@ static void intent_resume(const struct mqtt_intent *intent) {
     struct mqtt_outgoing *outgoing = intent->outgoing;
     struct mqtt_publisher *publisher = outgoing->publisher;
     const struct rt_bytes topic = rt_buf_bytes(&intent->topic);
-    struct mqtt_outlet *outlet = topic.size ? mqtt_outlet_of(publisher, topic) : NULL;
+    struct mqtt_outlet *outlet = topic.size ? mqtt_outlet_ensure(publisher, topic) : NULL;
     if (!outlet) return rt_list_push_back(&publisher->unrouted, &outgoing->link);
     outgoing->is_resent = true;
     outgoing->hash = (uint32_t)intent->partition;
     mqtt_outgoing_use_topic(outgoing, topic);
-    rt_list_push_back(&mqtt_line_of(outlet, intent->partition)->numbered, &outgoing->link);
+    rt_list_push_back(&mqtt_line_ensure(outlet, intent->partition)->numbered, &outgoing->link);
 }
 
 static void publishing_start(void *state) {
@@ -114,9 +114,9 @@ static void publishing_start(void *state) {
         intent_resume(intent);
 }
 
-static void publishing_stored(void *state) {
+static void on_batch_stored(void *state) {
     struct mqtt_publishing *self = state;
-    uint64_t stored = mqtt_shard_stored(self->shard);
+    uint64_t stored = mqtt_shard_stored_batch(self->shard);
     struct mqtt_outgoing *next;
     while ((next = mqtt_outgoing_first(&self->unproven)) != NULL && next->mark <= stored)
         mqtt_outgoing_finish(next, 0);
@@ -143,7 +143,7 @@ const struct mqtt_part_kind mqtt_part_publishing = {.open = publishing_open,
                                                     .apply = publishing_apply,
                                                     .start = publishing_start,
                                                     .write_images = publishing_write_images,
-                                                    .stored = publishing_stored,
+                                                    .stored = on_batch_stored,
                                                     .close = publishing_close};
 
 // FOR OPERATORS

@@ -42,13 +42,13 @@ static void waiting_distribute(struct mqtt_outlet *outlet) {
         return mqtt_mapping_change(&outlet->mapping, lines_are_idle(outlet));
     for (struct rt_list *node; (node = rt_list_pop_front(&outlet->waiting));) {
         uint32_t hash = rt_container_of(node, struct mqtt_outgoing, link)->hash;
-        struct mqtt_line *line = mqtt_line_of(outlet, count ? (int32_t)(hash % count) : -1);
+        struct mqtt_line *line = mqtt_line_ensure(outlet, count ? (int32_t)(hash % count) : -1);
         rt_list_push_back(&line->waiting, node);
         mqtt_line_step_later(line);
     }
 }
 
-static void outlet_step(struct rt_flush *flush) {
+static void outlet_advance(struct rt_flush *flush) {
     struct mqtt_outlet *outlet = rt_container_of(flush, struct mqtt_outlet, step);
     struct mqtt_partitions *partitions = &outlet->partitions;
     const struct mqtt_rules *rules = mqtt_feed_rules(outlet->publisher->feed);
@@ -72,7 +72,7 @@ static void on_partitions(struct mqtt_partitions *partitions) {
     rt_flush_later(outlet->publisher->shard->loop, &outlet->step);
 }
 
-struct mqtt_outlet *mqtt_outlet_of(struct mqtt_publisher *publisher, struct rt_bytes topic) {
+struct mqtt_outlet *mqtt_outlet_ensure(struct mqtt_publisher *publisher, struct rt_bytes topic) {
     struct mqtt_outlet *outlet = publisher->outlets;
     if (outlet && rt_bytes_equal(outlet->partitions.name.full, topic)) return outlet;
     unsigned hash = (unsigned)rt_siphash(publisher->publishing->secret, 0, topic);
@@ -88,7 +88,7 @@ struct mqtt_outlet *mqtt_outlet_of(struct mqtt_publisher *publisher, struct rt_b
     mqtt_usage_add(&publisher->writers, MQTT_OUTLET_BYTES);
     mqtt_mapping_init(&outlet->mapping, publisher, topic);
     rt_list_init(&outlet->waiting);
-    rt_flush_init(&outlet->step, outlet_step, "mqtt.outlet");
+    rt_flush_init(&outlet->step, outlet_advance, "mqtt.outlet");
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, publisher->outlets, outlet->partitions.name.full.data,
                                 topic.size, hash, outlet);
     mqtt_partitions_refresh(&outlet->partitions);
@@ -123,7 +123,7 @@ static uint8_t destination_find(struct mqtt_publisher *publisher, struct rt_byte
     unsigned former_count = HASH_COUNT(publisher->outlets);
     rt_err err = mqtt_rules_route(mqtt_feed_rules(publisher->feed), name, route);
     if (err == RT_EACCESS) return PROTO_MQTT_NOT_AUTHORIZED;
-    found->outlet = err ? NULL : mqtt_outlet_of(publisher, route->topic);
+    found->outlet = err ? NULL : mqtt_outlet_ensure(publisher, route->topic);
     if (!found->outlet) return PROTO_MQTT_TOPIC_NAME_INVALID;
     if (!route->listed && HASH_COUNT(publisher->outlets) > former_count &&
         (former_count >= OUTLETS_MAX ||
@@ -174,8 +174,8 @@ static void unrouted_route(struct mqtt_publisher *publisher) {
 
 // TAKING MESSAGES
 
-static struct mqtt_outgoing *plain_copy(struct mqtt_publisher *publisher,
-                                        const struct mqtt_message *message) {
+static struct mqtt_outgoing *outgoing_copy_new(struct mqtt_publisher *publisher,
+                                               const struct mqtt_message *message) {
     struct mqtt_outgoing *outgoing = mqtt_outgoing_new(publisher, mqtt_message_size(message));
     struct rt_writer w = rt_writer_over(outgoing->message, outgoing->size);
     mqtt_message_write(&w, message);
@@ -196,9 +196,9 @@ static struct mqtt_outgoing *intent_add(struct mqtt_publisher *publisher,
 }
 
 // `packet_id` is NULL for a plain message, which has no intent.
-static uint8_t message_take(struct mqtt_publisher *publisher, const struct mqtt_message *message,
-                            const uint16_t *packet_id, struct mqtt_publish *publish,
-                            mqtt_published_fn *done) {
+static uint8_t message_publish(struct mqtt_publisher *publisher, const struct mqtt_message *message,
+                               const uint16_t *packet_id, struct mqtt_publish *publish,
+                               mqtt_published_fn *done) {
     struct destination destination = {0};
     bool routes = rt_list_is_empty(&publisher->unrouted) && rules_are_in_use(publisher);
     uint8_t code = routes ? destination_find(publisher, message->topic, &destination) : 0;
@@ -209,8 +209,8 @@ static uint8_t message_take(struct mqtt_publisher *publisher, const struct mqtt_
         mqtt_count(publisher->shard->shards->server, MQTT_STATISTIC_UNSTORED, 1);
         return code;
     }
-    struct mqtt_outgoing *outgoing =
-        packet_id ? intent_add(publisher, message, *packet_id) : plain_copy(publisher, message);
+    struct mqtt_outgoing *outgoing = packet_id ? intent_add(publisher, message, *packet_id)
+                                               : outgoing_copy_new(publisher, message);
     outgoing->publish = publish;
     if (publish) *publish = (struct mqtt_publish){.done = done, .outgoing = outgoing};
     message_enqueue(outgoing, &destination);
@@ -219,19 +219,19 @@ static uint8_t message_take(struct mqtt_publisher *publisher, const struct mqtt_
 
 uint8_t mqtt_publish_start(struct mqtt_publisher *publisher, const struct mqtt_message *message,
                            struct mqtt_publish *publish, mqtt_published_fn *done) {
-    return message_take(publisher, message, NULL, publish, done);
+    return message_publish(publisher, message, NULL, publish, done);
 }
 
 uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_message *message,
                           uint16_t packet_id, struct mqtt_publish *publish,
                           mqtt_published_fn *done) {
-    return message_take(publisher, message, &packet_id, publish, done);
+    return message_publish(publisher, message, &packet_id, publish, done);
 }
 
 // PUBLISHERS
 
 // Called when the feed or a mapping has changed, or results have come that the publisher waits for.
-static void publisher_step(struct rt_flush *flush) {
+static void publisher_advance(struct rt_flush *flush) {
     struct mqtt_publisher *publisher = rt_container_of(flush, struct mqtt_publisher, step);
     if (!mqtt_feed_rules(publisher->feed)) return;
     publisher->awaits_results = false;
@@ -247,8 +247,8 @@ static void publisher_step(struct rt_flush *flush) {
     if (publisher->has_room) publisher->has_room(publisher->context);
 }
 
-void mqtt_publisher_on_room(struct mqtt_publisher *publisher, void (*has_room)(void *context),
-                            void *context) {
+void mqtt_publisher_on_capacity(struct mqtt_publisher *publisher, void (*has_room)(void *context),
+                                void *context) {
     publisher->has_room = has_room;
     publisher->context = context;
 }
@@ -259,7 +259,7 @@ void mqtt_publisher_on_refusal(struct mqtt_publisher *publisher, mqtt_intent_ref
     publisher->refused_context = context;
 }
 
-struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_bytes space) {
+struct mqtt_publisher *mqtt_publisher_ensure(struct mqtt_shard *shard, struct rt_bytes space) {
     struct mqtt_publishing *publishing = shard->parts[MQTT_PART_PUBLISHING];
     struct mqtt_publisher *publisher = NULL;
     HASH_FIND(hh, publishing->by_space, space.data, space.size, publisher);
@@ -267,7 +267,7 @@ struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_byt
     publisher = RT_NEW(struct mqtt_publisher);
     publisher->publishing = publishing;
     publisher->shard = shard;
-    publisher->feed = mqtt_feed_of(shard, space);
+    publisher->feed = mqtt_feed_ensure(shard, space);
     publisher->bytes_max = mqtt_buffer_size(shard->loop, FULL_BYTES);
     mqtt_usage_open_flight(&publisher->messages, shard->loop, space);
     mqtt_usage_open_state(&publisher->writers, shard->loop, space);
@@ -278,7 +278,7 @@ struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_byt
     rt_list_init(&publisher->unrouted);
     rt_list_init(&publisher->forwarded);
     mqtt_mapping_init(&publisher->mapping, publisher, RT_BYTES_LITERAL(""));
-    rt_flush_init(&publisher->step, publisher_step, "mqtt.publisher");
+    rt_flush_init(&publisher->step, publisher_advance, "mqtt.publisher");
     rt_timer_init(&publisher->sweep, shard->loop, outlets_sweep, "mqtt.outlets_sweep");
     mqtt_feed_observe(publisher->feed, MQTT_FEED_PUBLISHER, &publisher->step);
     HASH_ADD_KEYPTR(hh, publishing->by_space, publisher->space.data, space.size, publisher);

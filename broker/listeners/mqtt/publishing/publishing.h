@@ -19,7 +19,7 @@ struct mqtt_shard;
 struct mqtt_publisher;  // of one namespace for one shard; it lives as long as the shard
 
 // Returns the publisher of `space`, a valid "tenant/namespace". May also be called during a replay.
-struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_bytes space);
+struct mqtt_publisher *mqtt_publisher_ensure(struct mqtt_shard *shard, struct rt_bytes space);
 
 struct mqtt_publish;
 // If `code` is 0, a quorum of bookies has the message. Otherwise it is a reason code for PUBACK,
@@ -62,8 +62,8 @@ bool mqtt_publisher_is_full(struct mqtt_publisher *publisher);
 // Whether far more bytes wait. Wills can cause this, since the end of a connection cannot wait.
 bool mqtt_publisher_is_overfull(const struct mqtt_publisher *publisher);
 // `has_room` is called when a publisher that was found full is no longer so.
-void mqtt_publisher_on_room(struct mqtt_publisher *publisher, void (*has_room)(void *context),
-                            void *context);
+void mqtt_publisher_on_capacity(struct mqtt_publisher *publisher, void (*has_room)(void *context),
+                                void *context);
 
 // FOR OPERATORS
 

@@ -192,14 +192,14 @@ void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoin
                         struct rt_bytes topic, int32_t partition);
 
 // line.c
-struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition);
+struct mqtt_line *mqtt_line_ensure(struct mqtt_outlet *outlet, int32_t partition);
 void mqtt_line_free(struct mqtt_line *line);
 bool mqtt_line_is_idle(const struct mqtt_line *line);
 void mqtt_line_step_later(struct mqtt_line *line);
 
 // publisher.c
 // Returns NULL for an invalid name.
-struct mqtt_outlet *mqtt_outlet_of(struct mqtt_publisher *publisher, struct rt_bytes topic);
+struct mqtt_outlet *mqtt_outlet_ensure(struct mqtt_publisher *publisher, struct rt_bytes topic);
 void mqtt_publisher_free(struct mqtt_publisher *publisher);
 
 #endif

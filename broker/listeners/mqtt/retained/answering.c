@@ -155,7 +155,7 @@ static void turn_await(struct rt_timer *timer) {
 
 static void positions_await(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, wait);
-    struct mqtt_feed *feed = mqtt_feed_of(self->space->retained->shard, self->space->name);
+    struct mqtt_feed *feed = mqtt_feed_ensure(self->space->retained->shard, self->space->name);
     while (self->awaited < self->count) {
         const struct rt_bytes positions = self->items[self->awaited].question.awaited;
         while (self->awaited < self->count &&
@@ -184,9 +184,8 @@ static struct answering *call_decode(struct mqtt_retained *retained, struct rt_b
     uint64_t count = rt_read_varint(&r);
     if (!count || count > MQTT_QUESTIONS_MAX) return NULL;
     struct answering *self = rt_alloc_zero(1, sizeof(*self) + count * sizeof(self->items[0]));
-    while (self->count < count)
-        self->items[self->count++].question = mqtt_retained_question_read(&r);
-    if (rt_reader_done(&r)) self->space = mqtt_retained_space_get(retained, space);
+    while (self->count < count) self->items[self->count++].question = mqtt_retained_query_read(&r);
+    if (rt_reader_done(&r)) self->space = mqtt_retained_space_ensure(retained, space);
     if (self->space) return self;
     rt_free(self);
     return NULL;
@@ -197,7 +196,7 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
         BROKER_REASON_NOT_ALLOWED, "The call for retained messages is not understood"};
     struct mqtt_retained *retained = state;
     if (request->bytes.size && request->bytes.data[0] == MQTT_QUESTION_OF_ROOM)
-        return mqtt_retained_room_serve(retained, request);
+        return mqtt_retained_capacity_serve(retained, request);
     struct answering *self = call_decode(retained, request->bytes);
     if (!self) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     self->request = request;

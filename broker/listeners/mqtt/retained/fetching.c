@@ -45,7 +45,8 @@ struct mqtt_retained_arrival {
     UT_hash_handle hh;
 };
 
-void mqtt_retained_arrived(struct mqtt_retained_space *space, const struct mqtt_offer *offer) {
+void mqtt_retained_record_arrival(struct mqtt_retained_space *space,
+                                  const struct mqtt_offer *offer) {
     if (rt_list_is_empty(&space->fetchings)) return;
     struct mqtt_retained_arrival *arrival = RT_NEW(struct mqtt_retained_arrival), *former;
     arrival->topic = rt_siphash(space->retained->secret, 0, offer->message->topic);
@@ -109,10 +110,10 @@ static void fetching_charge(struct mqtt_fetching *self) {
 
 // Records this shard's feed positions, so that the replying shards will know each value that it has
 // passed on so far.
-static void fetching_stamp(struct mqtt_fetching *self) {
+static void fetching_mark_start(struct mqtt_fetching *self) {
     struct mqtt_retained_space *space = self->space;
     rt_buf_clear(&self->awaited);
-    mqtt_feed_positions_encode(mqtt_feed_of(space->retained->shard, space->name),
+    mqtt_feed_positions_encode(mqtt_feed_ensure(space->retained->shard, space->name),
                                rt_buf_bytes(&self->filter), &self->awaited);
     self->stamp = space->stamp;
     rt_list_remove(&self->link);
@@ -187,7 +188,7 @@ static void fetching_finish(struct mqtt_fetching *self) {
 }
 
 // Returns false if the reply is invalid, and then leaves the complete messages as they were.
-static bool reply_take(struct mqtt_fetching *self, struct rt_reader *answer) {
+static bool reply_append(struct mqtt_fetching *self, struct rt_reader *answer) {
     const struct mqtt_retained_reply reply = mqtt_retained_reply_read(answer);
     size_t whole_size = self->messages.size - self->cut.size, count = self->count;
     if (!reply.continues) self->messages.size = whole_size;
@@ -238,7 +239,7 @@ static void fetching_enqueue(struct mqtt_fetching *self) {
 
 static void fetching_begin(struct rt_timer *pause) {
     struct mqtt_fetching *self = rt_container_of(pause, struct mqtt_fetching, pause);
-    fetching_stamp(self);
+    fetching_mark_start(self);
     fetching_enqueue(self);
 }
 
@@ -272,7 +273,7 @@ static void channel_fail(struct mqtt_retained_channel *self) {
         if (fetching->count) {
             fetching_finish(fetching);
         } else {
-            if (fetching->stamp != self->space->stamp) fetching_stamp(fetching);
+            if (fetching->stamp != self->space->stamp) fetching_mark_start(fetching);
             fetching_enqueue(fetching);
         }
     }
@@ -284,7 +285,8 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     struct rt_reader r = rt_reader_over(answer);
     if (refusal || !answer.size) return channel_fail(self);
     while (rt_reader_left(&r) && !rt_list_is_empty(&self->asked)) {
-        if (!reply_take(rt_container_of(self->asked.next, struct mqtt_fetching, channel_link), &r))
+        if (!reply_append(rt_container_of(self->asked.next, struct mqtt_fetching, channel_link),
+                          &r))
             return channel_fail(self);
         struct mqtt_fetching *fetching =
             rt_container_of(self->asked.next, struct mqtt_fetching, channel_link);
@@ -306,7 +308,7 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
 }
 
 // Returns their number.
-static size_t questions_write(struct mqtt_retained_channel *self, struct rt_buf *questions) {
+static size_t queries_write(struct mqtt_retained_channel *self, struct rt_buf *questions) {
     struct rt_writer w = rt_writer_into(questions);
     size_t count = 0;
     for (; count < MQTT_QUESTIONS_MAX && w.written < CALL_BYTES; count++) {
@@ -319,7 +321,7 @@ static size_t questions_write(struct mqtt_retained_channel *self, struct rt_buf 
             .awaited = rt_buf_bytes(&fetching->awaited),
             .count_max = fetching->count_max - fetching->count,
             .cut = fetching->cut};
-        mqtt_retained_question_write(&w, &question);
+        mqtt_retained_query_write(&w, &question);
         fetching->is_asked = true;
         rt_list_push_back(&self->asked, &fetching->channel_link);
     }
@@ -337,7 +339,7 @@ static void channel_fire(struct rt_timer *timer) {
     rt_buf_clear(&retained->scratch);
     rt_write_u8(&w, MQTT_QUESTIONS_VERSION);
     broker_sized_write(&w, self->space->name);
-    rt_write_varint(&w, questions_write(self, &retained->scratch));
+    rt_write_varint(&w, queries_write(self, &retained->scratch));
     rt_write_bytes(&w, rt_buf_bytes(&retained->scratch));
     self->call = (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_answer};
     mqtt_shard_call(retained->shard->shards, self->shard, MQTT_PART_RETAINED, &self->call);
@@ -350,13 +352,13 @@ static void channel_fire(struct rt_timer *timer) {
 void mqtt_retained_scan_begin(struct mqtt_shard *shard, struct rt_bytes space,
                               struct rt_bytes filter, struct rt_buf *cursor) {
     cursor_write(cursor, 0, RT_BYTES(NULL, 0));
-    mqtt_feed_positions_encode(mqtt_feed_of(shard, space), filter, cursor);
+    mqtt_feed_positions_encode(mqtt_feed_ensure(shard, space), filter, cursor);
 }
 
 void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fetch *fetch) {
     struct mqtt_fetching *self = RT_NEW(struct mqtt_fetching);
     struct rt_reader cursor = rt_reader_over(fetch->cursor);
-    self->space = mqtt_retained_space_get(shard->parts[MQTT_PART_RETAINED], fetch->space);
+    self->space = mqtt_retained_space_ensure(shard->parts[MQTT_PART_RETAINED], fetch->space);
     assert(self->space && fetch->count_max && !fetch->fetching);
     fetch->fetching = self;
     self->fetch = fetch;

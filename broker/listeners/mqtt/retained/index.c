@@ -13,7 +13,7 @@ static int name_compare(struct rt_bytes a, struct rt_bytes b) {
     return (a.data[i] == '/' ? -1 : a.data[i]) - (b.data[i] == '/' ? -1 : b.data[i]);
 }
 
-static bool is_behind(struct rt_bytes name, const struct mqtt_retained_topic *topic) {
+static bool sorts_after(struct rt_bytes name, const struct mqtt_retained_topic *topic) {
     return name_compare(name, mqtt_retained_name(topic)) > 0;
 }
 
@@ -27,11 +27,11 @@ struct mqtt_retained_topic *mqtt_retained_insert(struct mqtt_retained_index *ind
     topic->priority = priority;
     topic->name_size = (uint16_t)name.size;
     memcpy(topic->name, name.data, name.size);
-    while (*at && (*at)->priority > priority) at = &(*at)->children[is_behind(name, *at)];
+    while (*at && (*at)->priority > priority) at = &(*at)->children[sorts_after(name, *at)];
     // Splits the subtree that the new topic replaces into the topic's two children.
     struct mqtt_retained_topic **ends[] = {&topic->children[0], &topic->children[1]};
     for (struct mqtt_retained_topic *rest = *at; rest;) {
-        bool goes_right = !is_behind(name, rest);
+        bool goes_right = !sorts_after(name, rest);
         *ends[goes_right] = rest;
         ends[goes_right] = &rest->children[!goes_right];
         rest = *ends[goes_right];
@@ -43,7 +43,7 @@ struct mqtt_retained_topic *mqtt_retained_insert(struct mqtt_retained_index *ind
 
 void mqtt_retained_remove(struct mqtt_retained_index *index, struct mqtt_retained_topic *topic) {
     struct mqtt_retained_topic **at = &index->root, **halves = topic->children;
-    while (*at != topic) at = &(*at)->children[is_behind(mqtt_retained_name(topic), *at)];
+    while (*at != topic) at = &(*at)->children[sorts_after(mqtt_retained_name(topic), *at)];
     while (halves[0] && halves[1]) {
         bool takes_right = halves[1]->priority > halves[0]->priority;
         *at = halves[takes_right];

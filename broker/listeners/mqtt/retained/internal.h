@@ -89,8 +89,8 @@ void mqtt_retained_state_fini(struct mqtt_retained *retained);
 struct mqtt_retained_space *mqtt_retained_space_find(const struct mqtt_retained *retained,
                                                      struct rt_bytes name);
 // Adds the namespace if it is new. Returns NULL if its name is invalid.
-struct mqtt_retained_space *mqtt_retained_space_get(struct mqtt_retained *retained,
-                                                    struct rt_bytes name);
+struct mqtt_retained_space *mqtt_retained_space_ensure(struct mqtt_retained *retained,
+                                                       struct rt_bytes name);
 // Adds a record.
 void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
                        const struct mqtt_retained_value *value);
@@ -100,11 +100,11 @@ bool mqtt_retained_write_images(void *state, bool is_first_step);
 // room.c
 // Whether a message from the feed may be retained. If not, that is counted and logged.
 bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic);
-bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space);
+bool mqtt_retained_may_keep_deletion(const struct mqtt_retained_space *space);
 bool mqtt_retained_has_many_deletions(const struct mqtt_retained_space *space);
-void mqtt_retained_room_serve(struct mqtt_retained *retained,
-                              struct broker_remote_request *request);
-void mqtt_retained_room_answers_fini(struct mqtt_retained *retained);
+void mqtt_retained_capacity_serve(struct mqtt_retained *retained,
+                                  struct broker_remote_request *request);
+void mqtt_retained_capacity_answers_fini(struct mqtt_retained *retained);
 
 // answering.c
 void mqtt_retained_serve(void *state, struct broker_remote_request *request);
@@ -112,7 +112,8 @@ void mqtt_retained_answerings_fini(struct mqtt_retained *retained);
 
 // fetching.c. Called when the shard's subscribers get a value of this topic, so that running
 // fetches ask for it again.
-void mqtt_retained_arrived(struct mqtt_retained_space *space, const struct mqtt_offer *offer);
+void mqtt_retained_record_arrival(struct mqtt_retained_space *space,
+                                  const struct mqtt_offer *offer);
 void mqtt_retained_fetchings_fini(struct mqtt_retained_space *space);
 
 #endif

@@ -14,8 +14,7 @@ static struct mqtt_retained_cut cut_read(struct rt_reader *r) {
     return cut;
 }
 
-void mqtt_retained_question_write(struct rt_writer *w,
-                                  const struct mqtt_retained_question *question) {
+void mqtt_retained_query_write(struct rt_writer *w, const struct mqtt_retained_question *question) {
     broker_sized_write(w, question->filter);
     broker_sized_write(w, question->from);
     broker_sized_write(w, question->subscribed);
@@ -24,7 +23,7 @@ void mqtt_retained_question_write(struct rt_writer *w,
     cut_write(w, question->cut);
 }
 
-struct mqtt_retained_question mqtt_retained_question_read(struct rt_reader *r) {
+struct mqtt_retained_question mqtt_retained_query_read(struct rt_reader *r) {
     struct mqtt_retained_question question = {.filter = broker_sized_read(r)};
     question.from = broker_sized_read(r);
     question.subscribed = broker_sized_read(r);

@@ -26,9 +26,8 @@ struct mqtt_retained_question {
     uint64_t count_max;
     struct mqtt_retained_cut cut;
 };
-void mqtt_retained_question_write(struct rt_writer *w,
-                                  const struct mqtt_retained_question *question);
-struct mqtt_retained_question mqtt_retained_question_read(struct rt_reader *r);
+void mqtt_retained_query_write(struct rt_writer *w, const struct mqtt_retained_question *question);
+struct mqtt_retained_question mqtt_retained_query_read(struct rt_reader *r);
 
 // A reply is followed by `size` bytes of encoded messages.
 struct mqtt_retained_reply {

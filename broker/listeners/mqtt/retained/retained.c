@@ -7,7 +7,7 @@
 // deadline.
 static uint64_t deletion_deadline_ms(const struct mqtt_retained_space *space,
                                      const struct mqtt_retained_value *value, uint64_t now_ms) {
-    if (!mqtt_retained_has_room_for_deletion(space)) return 0;
+    if (!mqtt_retained_may_keep_deletion(space)) return 0;
     return value->origin ? UINT64_MAX : now_ms + MQTT_DELETION_KEPT_MS;
 }
 
@@ -53,9 +53,9 @@ static bool is_outdated(const struct mqtt_retained_topic *topic, const struct mq
 static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     const struct mqtt_message *message = offer->message;
     struct mqtt_retained *self = shard->parts[MQTT_PART_RETAINED];
-    if (!*offer->cache) *offer->cache = mqtt_retained_space_get(self, offer->space);
+    if (!*offer->cache) *offer->cache = mqtt_retained_space_ensure(self, offer->space);
     struct mqtt_retained_space *space = *offer->cache;
-    mqtt_retained_arrived(space, offer);
+    mqtt_retained_record_arrival(space, offer);
     if (!mqtt_shard_has(shard, offer->space, message->topic)) return;
     const struct mqtt_retained_topic *held = mqtt_retained_find(&space->index, message->topic);
     const struct broker_version version = version_offered(offer, version_of(held));
@@ -178,7 +178,7 @@ static void retained_start(void *state) {
 static void retained_close(void *state) {
     struct mqtt_retained *self = state;
     mqtt_retained_answerings_fini(self);
-    mqtt_retained_room_answers_fini(self);
+    mqtt_retained_capacity_answers_fini(self);
     for (struct mqtt_retained_space *space = self->spaces; space; space = space->hh.next)
         mqtt_retained_fetchings_fini(space);
     mqtt_retained_state_fini(self);

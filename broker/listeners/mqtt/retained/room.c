@@ -31,7 +31,7 @@ static uint64_t reserve_of(const struct mqtt_retained_space *space) {
     return mqtt_reserve_bytes(&space->topics, space->retained->shard->count);
 }
 
-static bool tenant_has_room(const struct mqtt_retained_space *space) {
+static bool tenant_has_memory(const struct mqtt_retained_space *space) {
     return space->topics.bytes < reserve_of(space) ||
            rt_budget_admits(space->topics.budget, MQTT_USAGE_STEP);
 }
@@ -48,13 +48,13 @@ static bool topic_fits(const struct mqtt_retained_space *space, struct rt_bytes 
     return topic && topic->value.payload;
 }
 
-static void lack_report(const struct mqtt_retained_space *space, enum mqtt_statistic statistic,
-                        const char *event) {
+static void shortage_report(const struct mqtt_retained_space *space, enum mqtt_statistic statistic,
+                            const char *event) {
     mqtt_count(space->retained->shard->shards->server, statistic, 1);
     if (rt_log_allows(&space->retained->log_limit, MQTT_LISTENER))
         rt_log_warn(MQTT_LISTENER, "%s: %s is used up namespace=%.*s", event,
-                    tenant_has_room(space) ? "geminga.mqttMaxShardRetainedBytes"
-                                           : "the tenant's memory",
+                    tenant_has_memory(space) ? "geminga.mqttMaxShardRetainedBytes"
+                                             : "the tenant's memory",
                     (int)space->name.size, (const char *)space->name.data);
 }
 
@@ -62,11 +62,11 @@ static void lack_report(const struct mqtt_retained_space *space, enum mqtt_stati
 
 bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic) {
     if (topic_fits(space, topic, STORED_FACTOR * limit_of(space))) return true;
-    lack_report(space, MQTT_STATISTIC_RETAINED_DROPPED, "stored message was not retained");
+    shortage_report(space, MQTT_STATISTIC_RETAINED_DROPPED, "stored message was not retained");
     return false;
 }
 
-bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space) {
+bool mqtt_retained_may_keep_deletion(const struct mqtt_retained_space *space) {
     return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR;
 }
 
@@ -93,7 +93,7 @@ static void answer_free(struct room_answer *self) {
 static void answer_send(struct mqtt_feed_wait *wait) {
     struct room_answer *self = rt_container_of(wait, struct room_answer, barrier);
     struct mqtt_retained_space *space = self->space;
-    uint64_t limit = tenant_has_room(space) ? limit_of(space) : 0;
+    uint64_t limit = tenant_has_memory(space) ? limit_of(space) : 0;
     uint64_t used = space->message_bytes + mqtt_retained_cost(self->topic);
     uint8_t bytes[ANSWER_BYTES_MAX];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
@@ -115,25 +115,27 @@ static void answer_give_up(struct rt_timer *timer) {
 
 // The answer waits for the feed, since acknowledged messages take their memory only when they
 // arrive. A shard whose feed lags would otherwise give the same memory away again and again.
-void mqtt_retained_room_serve(struct mqtt_retained *retained,
-                              struct broker_remote_request *request) {
+void mqtt_retained_capacity_serve(struct mqtt_retained *retained,
+                                  struct broker_remote_request *request) {
     static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
                                                   "The question for room is not understood"};
     struct rt_reader r = rt_reader_over(rt_bytes_skip(request->bytes, 1));
     const struct rt_bytes name = broker_sized_read(&r);
     const struct rt_bytes topic = broker_sized_read(&r);
     bool is_valid = rt_reader_done(&r) && proto_mqtt_name_is_valid(topic);
-    struct mqtt_retained_space *space = is_valid ? mqtt_retained_space_get(retained, name) : NULL;
+    struct mqtt_retained_space *space =
+        is_valid ? mqtt_retained_space_ensure(retained, name) : NULL;
     if (!space) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     struct room_answer *self = RT_NEW(struct room_answer);
     *self = (struct room_answer){.space = space, .request = request, .topic = topic};
     rt_list_push_back(&retained->room_answers, &self->link);
     rt_timer_init(&self->deadline, retained->shard->loop, answer_give_up, "mqtt.room_deadline");
     rt_timer_after(&self->deadline, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
-    mqtt_feed_barrier(mqtt_feed_of(retained->shard, name), &topic, 1, &self->barrier, answer_send);
+    mqtt_feed_barrier(mqtt_feed_ensure(retained->shard, name), &topic, 1, &self->barrier,
+                      answer_send);
 }
 
-void mqtt_retained_room_answers_fini(struct mqtt_retained *retained) {
+void mqtt_retained_capacity_answers_fini(struct mqtt_retained *retained) {
     rt_list_each_safe (node, &retained->room_answers)
         answer_free(rt_container_of(node, struct room_answer, link));
 }
@@ -166,7 +168,7 @@ bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space
                                  const struct mqtt_message *message) {
     if (!message->retain || !message->payload.size) return true;
     struct mqtt_retained_space *found =
-        mqtt_retained_space_get(shard->parts[MQTT_PART_RETAINED], space);
+        mqtt_retained_space_ensure(shard->parts[MQTT_PART_RETAINED], space);
     if (!found) return true;
     uint64_t *allowance = allowance_for(found, mqtt_placement(space, message->topic));
     if (*allowance < mqtt_retained_cost(message->topic)) return false;
@@ -174,14 +176,14 @@ bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space
     return true;
 }
 
-void mqtt_room_question_cancel(struct mqtt_room_question *question) {
+void mqtt_capacity_query_cancel(struct mqtt_room_question *question) {
     broker_remote_call_abandon(&question->call);
     rt_timer_cancel(&question->retry);
     rt_buf_fini(&question->bytes);
     rt_free(question);
 }
 
-static void question_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+static void on_query_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
                               struct rt_bytes answer) {
     struct mqtt_room_question *self = rt_container_of(call, struct mqtt_room_question, call);
     struct rt_reader r = rt_reader_over(answer);
@@ -190,25 +192,27 @@ static void question_answered(struct broker_remote_call *call, const struct brok
     if (refusal || rt_reader_failed(&r)) return rt_timer_retry(&self->retry, RT_RETRY_SHORT);
     *allowance_for(self->space, self->placement) = allowance;
     if (!has_room)
-        lack_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED, "retained message was refused");
+        shortage_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED,
+                        "retained message was refused");
     self->done(self->context, has_room);
-    mqtt_room_question_cancel(self);
+    mqtt_capacity_query_cancel(self);
 }
 
-static void question_send(struct rt_timer *timer) {
+static void query_send(struct rt_timer *timer) {
     struct mqtt_room_question *self = rt_container_of(timer, struct mqtt_room_question, retry);
     self->call =
-        (struct broker_remote_call){.bytes = rt_buf_bytes(&self->bytes), .done = question_answered};
+        (struct broker_remote_call){.bytes = rt_buf_bytes(&self->bytes), .done = on_query_answered};
     mqtt_shard_call(self->space->retained->shard->shards, self->placement, MQTT_PART_RETAINED,
                     &self->call);
 }
 
-struct mqtt_room_question *mqtt_retained_ask_room(struct mqtt_shard *shard, struct rt_bytes space,
-                                                  struct rt_bytes topic,
-                                                  void (*done)(void *context, bool has_room),
-                                                  void *context) {
+struct mqtt_room_question *mqtt_retained_query_capacity(struct mqtt_shard *shard,
+                                                        struct rt_bytes space,
+                                                        struct rt_bytes topic,
+                                                        void (*done)(void *context, bool has_room),
+                                                        void *context) {
     struct mqtt_room_question *self = RT_NEW(struct mqtt_room_question);
-    self->space = mqtt_retained_space_get(shard->parts[MQTT_PART_RETAINED], space);
+    self->space = mqtt_retained_space_ensure(shard->parts[MQTT_PART_RETAINED], space);
     self->placement = mqtt_placement(space, topic);
     self->done = done;
     self->context = context;
@@ -216,7 +220,7 @@ struct mqtt_room_question *mqtt_retained_ask_room(struct mqtt_shard *shard, stru
     rt_write_u8(&w, MQTT_QUESTION_OF_ROOM);
     broker_sized_write(&w, space);
     broker_sized_write(&w, topic);
-    rt_timer_init(&self->retry, shard->loop, question_send, "mqtt.room_question");
-    question_send(&self->retry);
+    rt_timer_init(&self->retry, shard->loop, query_send, "mqtt.room_question");
+    query_send(&self->retry);
     return self;
 }

@@ -21,7 +21,7 @@ static uint64_t stored_size(const struct mqtt_retained_value *value) {
 
 // Charges nothing during a replay: it passes through values that are long gone, which must not fill
 // the tenant's limit.
-static void storage_hold(struct mqtt_retained_space *space) {
+static void storage_charge(struct mqtt_retained_space *space) {
     if (space->retained->has_started)
         mqtt_storage_hold(&space->topics, &space->held_bytes, space->stored_bytes);
 }
@@ -31,7 +31,7 @@ static void value_replace(struct mqtt_retained_space *space, struct mqtt_retaine
     struct mqtt_shard *shard = space->retained->shard;
     int more = (value->payload != NULL) - (topic->value.payload != NULL);
     space->stored_bytes += stored_size(value) - stored_size(&topic->value);
-    storage_hold(space);
+    storage_charge(space);
     if (value->payload) mqtt_payload_hold(value->payload);
     if (topic->value.payload) mqtt_payload_drop(shard, topic->value.payload);
     topic->value = *value;
@@ -83,7 +83,7 @@ static struct mqtt_retained_topic *walk_next(struct mqtt_retained_walk *walk) {
 
 // EXPIRY needs no record: a replay finds the same deadline, and searches check it themselves.
 
-static void deadline_note(struct mqtt_retained *self, uint64_t deadline_ms) {
+static void sweep_due_lower(struct mqtt_retained *self, uint64_t deadline_ms) {
     if (deadline_ms < self->sweep_due_ms) self->sweep_due_ms = deadline_ms;
 }
 
@@ -107,9 +107,8 @@ static void topic_sweep(struct mqtt_retained_space *space, struct mqtt_retained_
     if (value.origin && !value.payload && space->deletions_kept_ms &&
         age_ms > space->deletions_kept_ms)
         return topic_remove(space, topic);
-    if (value.deadline_ms > now_ms) return deadline_note(space->retained, value.deadline_ms);
-    if (!value.origin || !mqtt_retained_has_room_for_deletion(space))
-        return topic_remove(space, topic);
+    if (value.deadline_ms > now_ms) return sweep_due_lower(space->retained, value.deadline_ms);
+    if (!value.origin || !mqtt_retained_may_keep_deletion(space)) return topic_remove(space, topic);
     value.payload = NULL;
     value.deadline_ms = UINT64_MAX;
     value_replace(space, topic, &value);
@@ -133,7 +132,7 @@ static void sweep_fire(struct rt_timer *timer) {
 
 // NAMESPACES
 
-static void space_clear(struct mqtt_retained_space *space) {
+static void namespace_clear(struct mqtt_retained_space *space) {
     while (space->index.root) topic_remove(space, space->index.root);
 }
 
@@ -147,12 +146,12 @@ static void on_rules(struct mqtt_rules_watch *watch) {
     mqtt_record_end(shard);
 }
 
-static void space_watch(struct mqtt_retained_space *space) {
+static void namespace_watch(struct mqtt_retained_space *space) {
     mqtt_rules_watch_start(&space->watch, space->retained->shard->shards->service, space->name,
                            on_rules);
 }
 
-static bool space_is_valid(struct rt_bytes name) {
+static bool namespace_is_valid(struct rt_bytes name) {
     return mqtt_link_space_is_valid(name) && proto_mqtt_level_count(name) == 2;
 }
 
@@ -163,10 +162,10 @@ struct mqtt_retained_space *mqtt_retained_space_find(const struct mqtt_retained 
     return space;
 }
 
-struct mqtt_retained_space *mqtt_retained_space_get(struct mqtt_retained *retained,
-                                                    struct rt_bytes name) {
+struct mqtt_retained_space *mqtt_retained_space_ensure(struct mqtt_retained *retained,
+                                                       struct rt_bytes name) {
     struct mqtt_retained_space *space = mqtt_retained_space_find(retained, name);
-    if (space || !space_is_valid(name)) return space;
+    if (space || !namespace_is_valid(name)) return space;
     space = rt_alloc_zero(1, sizeof(*space) + name.size);
     memcpy(space->name_bytes, name.data, name.size);
     space->name = RT_BYTES(space->name_bytes, name.size);
@@ -175,14 +174,14 @@ struct mqtt_retained_space *mqtt_retained_space_get(struct mqtt_retained *retain
     mqtt_usage_open_flight(&space->pages, retained->shard->loop, name);
     rt_list_init(&space->fetchings);
     HASH_ADD_KEYPTR(hh, retained->spaces, space->name_bytes, name.size, space);
-    if (retained->has_started) space_watch(space);
+    if (retained->has_started) namespace_watch(space);
     return space;
 }
 
 // RECORDS
 
-static void set_write(struct rt_writer *w, const struct mqtt_retained_space *space,
-                      struct rt_bytes name, const struct mqtt_retained_value *value) {
+static void set_record_write(struct rt_writer *w, const struct mqtt_retained_space *space,
+                             struct rt_bytes name, const struct mqtt_retained_value *value) {
     broker_sized_write(w, space->name);
     broker_sized_write(w, name);
     rt_write_varint(w, value->payload ? value->payload->number : 0);
@@ -196,7 +195,7 @@ static void set_write(struct rt_writer *w, const struct mqtt_retained_space *spa
     rt_write_u8(w, value->qos);
 }
 
-static rt_err set_apply(struct mqtt_retained_space *space, struct rt_reader *r) {
+static rt_err set_record_apply(struct mqtt_retained_space *space, struct rt_reader *r) {
     struct mqtt_shard *shard = space->retained->shard;
     const struct rt_bytes name = broker_sized_read(r);
     uint64_t number = rt_read_varint(r);
@@ -217,7 +216,7 @@ static rt_err set_apply(struct mqtt_retained_space *space, struct rt_reader *r) 
     if (!topic) topic = topic_add(space, name);
     value_replace(space, topic, &value);
     if (value.deadline_ms)
-        deadline_note(space->retained, value.deadline_ms);
+        sweep_due_lower(space->retained, value.deadline_ms);
     else
         topic_remove(space, topic);
     return RT_OK;
@@ -225,18 +224,18 @@ static rt_err set_apply(struct mqtt_retained_space *space, struct rt_reader *r) 
 
 rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
-    struct mqtt_retained_space *space = mqtt_retained_space_get(state, broker_sized_read(&r));
+    struct mqtt_retained_space *space = mqtt_retained_space_ensure(state, broker_sized_read(&r));
     if (!space) return RT_ECORRUPT;
-    if (type == RECORD_SET) return set_apply(space, &r);
+    if (type == RECORD_SET) return set_record_apply(space, &r);
     if (type != RECORD_CLEAR || !rt_reader_done(&r)) return RT_ECORRUPT;
-    space_clear(space);
+    namespace_clear(space);
     return RT_OK;
 }
 
 void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
                        const struct mqtt_retained_value *value) {
     struct mqtt_shard *shard = space->retained->shard;
-    set_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name, value);
+    set_record_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name, value);
     mqtt_record_end(shard);
     // Marks the topic as done in the running pass, which would never end if it had to keep up with
     // new topics.
@@ -255,8 +254,8 @@ bool mqtt_retained_write_images(void *state, bool is_first_step) {
         if (!topic) return true;
         if (topic->pass == self->pass) continue;
         topic->pass = self->pass;
-        set_write(mqtt_image_begin(self->shard, MQTT_PART_RETAINED, RECORD_SET), self->images.space,
-                  mqtt_retained_name(topic), &topic->value);
+        set_record_write(mqtt_image_begin(self->shard, MQTT_PART_RETAINED, RECORD_SET),
+                         self->images.space, mqtt_retained_name(topic), &topic->value);
         mqtt_record_end(self->shard);
     }
     return false;
@@ -273,8 +272,8 @@ void mqtt_retained_state_start(struct mqtt_retained *retained) {
     retained->has_started = true;
     rt_timer_after(&retained->sweep_timer, 0);
     for (struct mqtt_retained_space *space = retained->spaces; space; space = space->hh.next) {
-        space_watch(space);
-        storage_hold(space);
+        namespace_watch(space);
+        storage_charge(space);
     }
 }
 
@@ -282,7 +281,7 @@ void mqtt_retained_state_fini(struct mqtt_retained *retained) {
     struct mqtt_retained_space *space, *next;
     HASH_ITER (hh, retained->spaces, space, next) {
         mqtt_rules_watch_end(&space->watch);
-        space_clear(space);
+        namespace_clear(space);
         HASH_DEL(retained->spaces, space);
         mqtt_usage_close(&space->topics);
         mqtt_usage_close(&space->pages);

@@ -180,7 +180,7 @@ static bool is_safe_for_clients(struct rt_bytes text) {
 }
 
 // The texts of a device must reach other devices unchanged.
-static bool text_passes(struct rt_bytes text, bool is_device) {
+static bool text_is_allowed(struct rt_bytes text, bool is_device) {
     return is_device ? proto_mqtt_string_is_valid(text) : is_safe_for_clients(text);
 }
 
@@ -245,8 +245,8 @@ static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes
 }
 
 // An invalid value is left out.
-static void field_take(struct mqtt_conversion *conversion, enum field field, struct rt_bytes value,
-                       bool is_device, struct mqtt_message *out) {
+static void field_convert(struct mqtt_conversion *conversion, enum field field,
+                          struct rt_bytes value, bool is_device, struct mqtt_message *out) {
     struct rt_writer w = rt_writer_into(&conversion->properties);
     uint32_t number = 0;
     switch (field) {
@@ -269,10 +269,11 @@ static void field_take(struct mqtt_conversion *conversion, enum field field, str
             proto_mqtt_put_number(&w, PROTO_MQTT_PAYLOAD_FORMAT, number);
         break;
     case CONTENT_TYPE:
-        if (text_passes(value, is_device)) proto_mqtt_put_bytes(&w, PROTO_MQTT_CONTENT_TYPE, value);
+        if (text_is_allowed(value, is_device))
+            proto_mqtt_put_bytes(&w, PROTO_MQTT_CONTENT_TYPE, value);
         break;
     case RESPONSE_TOPIC:
-        if (proto_mqtt_name_is_valid(value) && text_passes(value, is_device))
+        if (proto_mqtt_name_is_valid(value) && text_is_allowed(value, is_device))
             proto_mqtt_put_bytes(&w, PROTO_MQTT_RESPONSE_TOPIC, value);
         break;
     case CORRELATION:
@@ -297,24 +298,24 @@ static void base64_property_put(struct rt_writer *w, struct rt_bytes name, struc
     rt_buf_fini(&text);
 }
 
-static void user_property_take(struct mqtt_conversion *conversion, struct rt_bytes name,
-                               struct rt_bytes value, bool is_device) {
+static void user_property_convert(struct mqtt_conversion *conversion, struct rt_bytes name,
+                                  struct rt_bytes value, bool is_device) {
     struct rt_writer w = rt_writer_into(&conversion->properties);
     if (rt_bytes_starts_with(name, USER_PREFIX))
         name = rt_bytes_skip(name, USER_PREFIX.size);
     else if (is_reserved(name))
         return;
-    if (!text_passes(name, is_device) || value.size > UINT16_MAX) return;
-    if (text_passes(value, is_device))
+    if (!text_is_allowed(name, is_device) || value.size > UINT16_MAX) return;
+    if (text_is_allowed(value, is_device))
         proto_mqtt_put_user_property(&w, name, value);
     else
         base64_property_put(&w, name, value);
 }
 
 // Of a field that is repeated, the first value counts.
-static void properties_take(struct mqtt_conversion *conversion,
-                            const struct broker_message *message, bool is_device,
-                            struct mqtt_message *out) {
+static void properties_convert(struct mqtt_conversion *conversion,
+                               const struct broker_message *message, bool is_device,
+                               struct mqtt_message *out) {
     // Ignores these fields unless a device sent the message: an application that copies a device's
     // properties into its reply must not trigger No Local.
     unsigned ignored = is_device ? 0 : 1u << CLIENT | 1u << ROLE | 1u << WILL_SINCE;
@@ -323,9 +324,9 @@ static void properties_take(struct mqtt_conversion *conversion,
         enum field field = rt_bytes_starts_with(property->key, OWN_PREFIX) ? QOS : FIELDS;
         while (field < FIELDS && !rt_bytes_equal(property->key, field_names[field])) field++;
         if (field == FIELDS)
-            user_property_take(conversion, property->key, property->value, is_device);
+            user_property_convert(conversion, property->key, property->value, is_device);
         else if (!(ignored & 1u << field))
-            field_take(conversion, field, property->value, is_device, out);
+            field_convert(conversion, field, property->value, is_device, out);
         ignored |= 1u << field;
     }
 }
@@ -348,9 +349,9 @@ bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct m
                                  .payload = rt_slice_bytes(message->payload),
                                  .published_ms = message->publish_time_ms,
                                  .qos = 1};
-    properties_take(conversion, message, is_device, out);
+    properties_convert(conversion, message, is_device, out);
     if (message->has_key && !rt_bytes_equal(key, name))
-        user_property_take(conversion, RT_BYTES_LITERAL(BROKER_KEY_PROPERTY), key, is_device);
+        user_property_convert(conversion, RT_BYTES_LITERAL(BROKER_KEY_PROPERTY), key, is_device);
     out->properties = rt_buf_bytes(&conversion->properties);
     return true;
 }

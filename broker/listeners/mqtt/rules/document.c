@@ -30,7 +30,7 @@ struct broker_access mqtt_rule_access(const struct mqtt_rule *rule, enum broker_
     return access;
 }
 
-unsigned mqtt_level_reference_take(struct rt_bytes *rest) {
+unsigned mqtt_level_reference_parse(struct rt_bytes *rest) {
     struct rt_reader r = rt_reader_over(*rest);
     unsigned level = 0;
     if (rt_read_u8(&r) != '{') return 0;
@@ -130,7 +130,7 @@ static rt_err topic_levels_parse(struct mqtt_rule *rule, struct rt_why *why) {
             return rt_why_set(why, RT_EINVAL,
                               "only the topic of a to-pulsar rule may contain a level");
         if (rest.data < rule->topic.local.data ||
-            !can_have_level(rule->filter, mqtt_level_reference_take(&rest)))
+            !can_have_level(rule->filter, mqtt_level_reference_parse(&rest)))
             return rt_why_set(
                 why, RT_EINVAL,
                 "'topic' takes a level of the filter, such as {2}, and only behind the namespace");

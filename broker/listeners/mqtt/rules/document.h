@@ -72,7 +72,7 @@ static inline bool mqtt_rule_reads(const struct mqtt_rule *rule, struct rt_bytes
 struct broker_access mqtt_rule_access(const struct mqtt_rule *rule, enum broker_action action);
 
 // Takes "{N}" from the beginning of `rest` and returns N. Returns 0 if something else is there.
-unsigned mqtt_level_reference_take(struct rt_bytes *rest);
+unsigned mqtt_level_reference_parse(struct rt_bytes *rest);
 // Whether the topic is persistent, is no partition, and does not belong to the broker.
 bool mqtt_topic_can_hold_data(const struct broker_name *topic);
 // Whether a Mosquitto bridge reports its connection state under this name.

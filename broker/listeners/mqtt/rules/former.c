@@ -5,7 +5,7 @@
 #define FORMER_RULES "formerRules"
 #define FORMER_SOURCES "formerSources"
 
-static json_t *list_of(json_t *document, const char *key) {
+static json_t *json_list_ensure(json_t *document, const char *key) {
     if (!json_is_array(json_object_get(document, key)))
         json_object_set_new(document, key, json_array());
     return json_object_get(document, key);
@@ -46,7 +46,7 @@ json_t *mqtt_former_rules_add(json_t *document, uint64_t now_ms) {
     json_t *item =
         json_pack("{s:O*,s:O*,s:I}", "rules", json_object_get(document, "rules"), "rulesSetBy",
                   json_object_get(document, "rulesSetBy"), "until", (json_int_t)now_ms);
-    json_array_append(list_of(document, FORMER_RULES), item);
+    json_array_append(json_list_ensure(document, FORMER_RULES), item);
     return item;
 }
 
@@ -76,8 +76,8 @@ struct mqtt_former_source *mqtt_former_sources_parse(const json_t *document, str
 }
 
 // Returns the object whose keys are the namespaces that this setter has read. `setter` may be NULL.
-static json_t *spaces_of_setter(json_t *document, json_t *setter) {
-    json_t *list = list_of(document, FORMER_SOURCES);
+static json_t *setter_namespaces_ensure(json_t *document, json_t *setter) {
+    json_t *list = json_list_ensure(document, FORMER_SOURCES);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *known = json_object_get(json_array_get(list, i), "rulesSetBy");
         json_t *spaces = json_object_get(json_array_get(list, i), "namespaces");
@@ -100,7 +100,8 @@ static void sources_add(json_t *document, struct rt_bytes space, const json_t *i
     for (size_t i = 0; is_valid && i < former.rule_count; i++) {
         const struct rt_bytes source = mqtt_rule_access(&former.rules[i], BROKER_LOOKUP).space;
         if (!former.rules[i].is_read || rt_bytes_equal(source, space)) continue;
-        if (!spaces) spaces = spaces_of_setter(document, json_object_get(item, "rulesSetBy"));
+        if (!spaces)
+            spaces = setter_namespaces_ensure(document, json_object_get(item, "rulesSetBy"));
         json_object_setn_new(spaces, (const char *)source.data, source.size, json_true());
     }
     rt_arena_fini(&arena);
@@ -108,7 +109,7 @@ static void sources_add(json_t *document, struct rt_bytes space, const json_t *i
 
 // TRIMMING
 
-static size_t size_of(const json_t *value) {
+static size_t json_size_of(const json_t *value) {
     return json_dumpb(value, NULL, 0, JSON_COMPACT);
 }
 
@@ -117,9 +118,9 @@ size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t by
     json_t *list = json_object_get(document, FORMER_RULES);
     const size_t count = json_array_size(list);
     size_t left = count, bytes;
-    while (left && ((bytes = size_of(document)) > bytes_max || left > MQTT_FORMER_RULES_MAX)) {
+    while (left && ((bytes = json_size_of(document)) > bytes_max || left > MQTT_FORMER_RULES_MAX)) {
         for (; left && (bytes > bytes_max || left > MQTT_FORMER_RULES_MAX); left--) {
-            bytes -= size_of(json_array_get(list, 0));
+            bytes -= json_size_of(json_array_get(list, 0));
             sources_add(document, space, json_array_get(list, 0));
             json_array_remove(list, 0);
         }

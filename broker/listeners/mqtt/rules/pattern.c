@@ -7,7 +7,7 @@
 enum { EXPANSION_SIZE_MAX = 4096 };
 
 // Takes a variable, or else the text up to the next "$", out of `rest`. Returns the variable's bit.
-static unsigned piece_take(struct rt_bytes *rest, struct rt_bytes *piece) {
+static unsigned template_token_next(struct rt_bytes *rest, struct rt_bytes *piece) {
     unsigned variable = 0;
     if (rt_bytes_starts_with(*rest, ROLE)) {
         *piece = ROLE;
@@ -27,7 +27,7 @@ bool mqtt_template_parse(struct rt_bytes text, struct mqtt_template *parsed) {
     *parsed = (struct mqtt_template){.text = text};
     while (text.size) {
         struct rt_bytes piece;
-        unsigned variable = piece_take(&text, &piece);
+        unsigned variable = template_token_next(&text, &piece);
         if (!variable && rt_bytes_starts_with(piece, RT_BYTES_LITERAL("${"))) return false;
         parsed->uses |= variable;
     }
@@ -38,7 +38,7 @@ static void expand(struct rt_writer *w, struct rt_bytes text,
                    const struct mqtt_variables *variables) {
     while (text.size) {
         struct rt_bytes piece;
-        unsigned variable = piece_take(&text, &piece);
+        unsigned variable = template_token_next(&text, &piece);
         if (variable) piece = variable == MQTT_USES_ROLE ? variables->role : variables->client;
         rt_write_bytes(w, piece);
     }

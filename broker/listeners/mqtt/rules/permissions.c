@@ -33,9 +33,10 @@ static const struct mqtt_pattern *pattern_find(const struct mqtt_rules *rules,
 }
 
 // A denial with an unfit value denies everything, so that no choice of a client id escapes it.
-static enum broker_verdict patterns_ask(const struct mqtt_rules *rules,
-                                        const struct mqtt_actor *actor,
-                                        enum broker_operation operation, struct rt_bytes filter) {
+static enum broker_verdict patterns_decide(const struct mqtt_rules *rules,
+                                           const struct mqtt_actor *actor,
+                                           enum broker_operation operation,
+                                           struct rt_bytes filter) {
     struct mqtt_variables variables;
     if (!rules->document.has_patterns) return BROKER_RULES_SILENT;
     const struct mqtt_pattern *pattern = pattern_find(rules, actor, &variables);
@@ -68,9 +69,9 @@ static rt_err name_check(const struct mqtt_rules *rules, const struct mqtt_actor
                                                       .operation = operation,
                                                       .name = name,
                                                       .client = actor->client}};
-    const enum broker_verdict lines = broker_document_snapshot_ask(
+    const enum broker_verdict lines = broker_document_snapshot_verdict(
         &rules->snapshot, names_of(actor), actor->access_cache, &access);
-    const enum broker_verdict patterns = patterns_ask(rules, actor, operation, name);
+    const enum broker_verdict patterns = patterns_decide(rules, actor, operation, name);
     if (lines == BROKER_RULES_DENY || patterns == BROKER_RULES_DENY) return RT_EACCESS;
     if (lines == BROKER_RULES_UNKNOWN) return RT_EAGAIN;
     if (lines == BROKER_RULES_ALLOW) return RT_OK;
@@ -160,8 +161,8 @@ static bool is_superuser(const struct mqtt_rules *rules, const struct mqtt_actor
     return broker_document_snapshot_is_superuser(&rules->snapshot, names_of(actor));
 }
 
-static rt_err overruled(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
-                        rt_err err) {
+static rt_err overrule_apply(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
+                             rt_err err) {
     return broker_document_snapshot_overrule(&rules->snapshot, names_of(actor), actor->access_cache,
                                              err);
 }
@@ -178,7 +179,7 @@ rt_err mqtt_check_connect(const struct mqtt_rules *rules, const struct mqtt_acto
     if (!rules->snapshot.space_exists) return RT_EACCESS;
     if (is_superuser(rules, actor)) return RT_OK;
     rt_err err = name_check(rules, actor, BROKER_OP_CONNECT, RT_BYTES(NULL, 0));
-    return overruled(rules, actor, err == RT_ENOTFOUND ? any_topic_check(rules, actor) : err);
+    return overrule_apply(rules, actor, err == RT_ENOTFOUND ? any_topic_check(rules, actor) : err);
 }
 
 rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
@@ -189,7 +190,7 @@ rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_acto
     const rt_err by_name = name_check(rules, actor, BROKER_OP_WRITE, name);
     rt_err err = topic_check(rules, actor, rule, BROKER_PRODUCE, by_name);
     if (err && rule->has_levels) err = levels_check(rules, actor, name, by_name);
-    return overruled(rules, actor, err);
+    return overrule_apply(rules, actor, err);
 }
 
 rt_err mqtt_check_will(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
@@ -208,7 +209,7 @@ rt_err mqtt_check_subscribe(const struct mqtt_rules *rules, const struct mqtt_ac
     if (!proto_mqtt_filter_split(filter, &group, &inner)) return RT_EACCESS;
     rt_err err = name_check(rules, actor, BROKER_OP_SUBSCRIBE, inner);
     if (err == RT_ENOTFOUND) err = filter_topics_check(rules, actor, inner);
-    return overruled(rules, actor, err);
+    return overrule_apply(rules, actor, err);
 }
 
 rt_err mqtt_check_delivery(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
@@ -220,5 +221,5 @@ rt_err mqtt_check_delivery(const struct mqtt_rules *rules, const struct mqtt_act
     const rt_err err = rule == &scratch ? mqtt_rules_check_origin(rules, rule) : RT_OK;
     if (err) return err;
     const rt_err by_name = name_check(rules, actor, BROKER_OP_READ, message->topic);
-    return overruled(rules, actor, topic_check(rules, actor, rule, BROKER_CONSUME, by_name));
+    return overrule_apply(rules, actor, topic_check(rules, actor, rule, BROKER_CONSUME, by_name));
 }

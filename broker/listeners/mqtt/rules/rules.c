@@ -223,7 +223,7 @@ static rt_err topic_expand(const struct mqtt_rules *rules, struct rt_bytes name,
     struct broker_name topic;
     rt_buf_clear(text);
     while (rest.size && text->size <= BROKER_NAME_MAX) {
-        unsigned number = mqtt_level_reference_take(&rest);
+        unsigned number = mqtt_level_reference_parse(&rest);
         const struct rt_bytes piece =
             number ? level_of(name, number)
                    : RT_BYTES(rest.data, strcspn((const char *)rest.data, "{"));

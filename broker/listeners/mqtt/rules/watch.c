@@ -2,7 +2,7 @@
 
 #include "broker/listeners/mqtt/rules/value.h"
 
-static void spaces_add(const struct mqtt_document *document, json_t *spaces) {
+static void namespaces_add(const struct mqtt_document *document, json_t *spaces) {
     for (size_t i = 0; i < document->rule_count; i++) {
         const struct rt_bytes name = mqtt_rule_access(&document->rules[i], BROKER_LOOKUP).space;
         json_object_setn_new(spaces, (const char *)name.data, name.size, json_null());
@@ -10,21 +10,22 @@ static void spaces_add(const struct mqtt_document *document, json_t *spaces) {
 }
 
 // An invalid document lists nothing here, and is reported when the value is made.
-static void spaces_list(const json_t *value, struct rt_bytes space, json_t *spaces) {
+static void namespaces_list(const json_t *value, struct rt_bytes space, json_t *spaces) {
     struct rt_arena arena = {0};
     struct mqtt_document document;
     size_t count = 0;
     const struct mqtt_former_rules *former = mqtt_former_rules_parse(value, space, &arena, &count);
-    if (!mqtt_document_parse(value, space, &arena, &document, NULL)) spaces_add(&document, spaces);
-    for (size_t i = 0; i < count; i++) spaces_add(&former[i].document, spaces);
+    if (!mqtt_document_parse(value, space, &arena, &document, NULL))
+        namespaces_add(&document, spaces);
+    for (size_t i = 0; i < count; i++) namespaces_add(&former[i].document, spaces);
     const struct mqtt_former_source *sources =
         mqtt_former_sources_parse(value, space, &arena, &count);
     for (size_t i = 0; i < count; i++) json_object_update_missing(spaces, sources[i].spaces);
     rt_arena_fini(&arena);
 }
 
-static rt_err value_make(json_t *snapshot, const struct broker_service *service, void **value,
-                         struct rt_why *why) {
+static rt_err rules_build(json_t *snapshot, const struct broker_service *service, void **value,
+                          struct rt_why *why) {
     struct mqtt_rules *rules = NULL;
     rt_err err = mqtt_rules_new(snapshot, service, &rules, why);
     *value = rules;
@@ -40,8 +41,8 @@ static bool value_is_outdated(const void *value) {
 }
 
 static const struct broker_document_kind kind = {.name = MQTT_DOCUMENT_NAME,
-                                                 .list_spaces = spaces_list,
-                                                 .make = value_make,
+                                                 .list_spaces = namespaces_list,
+                                                 .make = rules_build,
                                                  .drop = value_drop,
                                                  .is_outdated = value_is_outdated};
 

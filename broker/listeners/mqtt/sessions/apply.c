@@ -35,10 +35,10 @@ static uint32_t read_slot(struct record *record) {
     return slot;
 }
 
-static struct mqtt_space *read_space(struct record *record) {
+static struct mqtt_space *read_namespace(struct record *record) {
     struct rt_bytes name = broker_sized_read(&record->r);
     if (!require(record, name.size && broker_label_is_valid(name))) return NULL;
-    return mqtt_sessions_space(record->sessions, name);
+    return mqtt_sessions_ensure_space(record->sessions, name);
 }
 
 static struct mqtt_payload *payload_of(const struct record *record, uint64_t number) {
@@ -49,7 +49,7 @@ static struct mqtt_payload *payload_of(const struct record *record, uint64_t num
 
 static void apply_create(struct record *record) {
     uint32_t slot = read_slot(record);
-    struct mqtt_space *space = read_space(record);
+    struct mqtt_space *space = read_namespace(record);
     struct rt_bytes client = broker_sized_read(&record->r);
     if (!require(record, client.size && client.size <= PROTO_MQTT_STRING_MAX)) return;
     // Only the image of a session may replace it.
@@ -66,7 +66,7 @@ static bool will_is_valid(struct rt_bytes will) {
 
 // Removes the number behind the last newline, and a list that only repeats the role. Returns the
 // number, or 0.
-static uint64_t owner_since_take(struct rt_bytes role, struct rt_bytes *list) {
+static uint64_t owner_since_split(struct rt_bytes role, struct rt_bytes *list) {
     size_t start = list->size;
     uint64_t number = 0;
     while (start && list->data[start - 1] >= '0' && list->data[start - 1] <= '9') start--;
@@ -89,7 +89,7 @@ static void apply_connect(struct record *record) {
     struct rt_bytes will = broker_sized_read(&record->r);
     uint32_t will_delay_s = will.size ? read_number(record, UINT32_MAX) : 0;
     if (!require(record, !will.size || will_is_valid(will))) return;
-    session->owner_since_ms = owner_since_take(role, &role_list);
+    session->owner_since_ms = owner_since_split(role, &role_list);
     mqtt_session_set_roles(session, role, role_list);
     mqtt_session_set_will(session, will, will_delay_s);
     mqtt_session_set_connected(session, true);
@@ -223,7 +223,7 @@ static void apply_broadcast(struct record *record) {
     uint64_t number = rt_read_varint(&record->r);
     if (number) {
         next.payload = payload_of(record, number);
-        next.space = read_space(record);
+        next.space = read_namespace(record);
         next.next_slot = read_number(record, sessions->slots_max);
         if (!require(record, next.payload)) return;
         mqtt_payload_hold(next.payload);

@@ -42,7 +42,7 @@ enum {
 };
 
 // sessions.c
-uint32_t mqtt_sessions_free_slot(struct mqtt_sessions *sessions);
+uint32_t mqtt_sessions_unused_slot(struct mqtt_sessions *sessions);
 struct mqtt_session *mqtt_sessions_add(struct mqtt_sessions *sessions, uint32_t slot,
                                        struct mqtt_space *space, struct rt_bytes client);
 void mqtt_sessions_remove(struct mqtt_sessions *sessions, struct mqtt_session *session);

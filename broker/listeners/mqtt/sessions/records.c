@@ -101,7 +101,7 @@ static void write_doubtful_ids(struct rt_writer *w, struct mqtt_doubtful_ids ids
 
 struct mqtt_session *mqtt_record_create(struct mqtt_sessions *sessions, struct mqtt_space *space,
                                         struct rt_bytes client) {
-    uint32_t slot = mqtt_sessions_free_slot(sessions);
+    uint32_t slot = mqtt_sessions_unused_slot(sessions);
     struct rt_writer *w = record_begin(sessions, MQTT_SESSION_CREATE, slot);
     broker_sized_write(w, space->name);
     broker_sized_write(w, client);
@@ -254,7 +254,7 @@ static void write_inbox_image(struct rt_writer *w, const struct mqtt_inbox *inbo
     }
 }
 
-void mqtt_image_of_session(struct mqtt_sessions *sessions, const struct mqtt_session *session) {
+void mqtt_image_write_session(struct mqtt_sessions *sessions, const struct mqtt_session *session) {
     struct rt_writer *w =
         sessions->host->begin_image(sessions->shard, MQTT_PART_SESSIONS, MQTT_SESSION_IMAGE);
     rt_write_varint(w, session->slot);
@@ -274,7 +274,7 @@ void mqtt_image_of_session(struct mqtt_sessions *sessions, const struct mqtt_ses
     record_end(sessions);
 }
 
-void mqtt_image_of_broadcast(struct mqtt_sessions *sessions) {
+void mqtt_image_write_broadcast(struct mqtt_sessions *sessions) {
     struct rt_writer *w =
         sessions->host->begin_image(sessions->shard, MQTT_PART_SESSIONS, MQTT_SESSION_BROADCAST);
     write_broadcast(w, sessions->broadcast);

@@ -75,7 +75,7 @@ void mqtt_record_remove_all_ids(struct mqtt_sessions *sessions, struct mqtt_sess
 
 // IMAGES
 
-void mqtt_image_of_session(struct mqtt_sessions *sessions, const struct mqtt_session *session);
-void mqtt_image_of_broadcast(struct mqtt_sessions *sessions);
+void mqtt_image_write_session(struct mqtt_sessions *sessions, const struct mqtt_session *session);
+void mqtt_image_write_broadcast(struct mqtt_sessions *sessions);
 
 #endif

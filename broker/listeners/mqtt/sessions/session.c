@@ -77,7 +77,7 @@ void mqtt_session_set_will(struct mqtt_session *session, struct rt_bytes message
 }
 
 struct mqtt_message mqtt_will_message(const struct mqtt_will *will) {
-    return mqtt_message_at(RT_BYTES(will->message, will->size));
+    return mqtt_message_decode_valid(RT_BYTES(will->message, will->size));
 }
 
 // SUBSCRIPTIONS

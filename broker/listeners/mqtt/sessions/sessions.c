@@ -13,7 +13,8 @@ struct mqtt_space *mqtt_sessions_find_space(const struct mqtt_sessions *sessions
     return space;
 }
 
-struct mqtt_space *mqtt_sessions_space(struct mqtt_sessions *sessions, struct rt_bytes name) {
+struct mqtt_space *mqtt_sessions_ensure_space(struct mqtt_sessions *sessions,
+                                              struct rt_bytes name) {
     struct mqtt_space *space = mqtt_sessions_find_space(sessions, name);
     if (space) return space;
     space = rt_alloc_zero(1, sizeof(*space) + name.size);
@@ -66,7 +67,7 @@ static void slot_release(struct mqtt_sessions *sessions, uint32_t slot) {
     rt_buf_append(&sessions->free_slots, RT_BYTES(&slot, sizeof(slot)));
 }
 
-uint32_t mqtt_sessions_free_slot(struct mqtt_sessions *sessions) {
+uint32_t mqtt_sessions_unused_slot(struct mqtt_sessions *sessions) {
     struct rt_buf *stack = &sessions->free_slots;
     while (stack->size) {
         uint32_t slot;

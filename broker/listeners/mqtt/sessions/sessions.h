@@ -173,8 +173,8 @@ size_t mqtt_session_bytes(size_t client_size);
 
 struct mqtt_space *mqtt_sessions_find_space(const struct mqtt_sessions *sessions,
                                             struct rt_bytes name);
-struct mqtt_space *mqtt_sessions_space(struct mqtt_sessions *sessions,
-                                       struct rt_bytes name);  // adds it if it is missing
+struct mqtt_space *mqtt_sessions_ensure_space(struct mqtt_sessions *sessions,
+                                              struct rt_bytes name);  // adds it if it is missing
 struct mqtt_session *mqtt_sessions_find(const struct mqtt_sessions *sessions,
                                         const struct mqtt_space *space, struct rt_bytes client);
 

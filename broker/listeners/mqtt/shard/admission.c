@@ -91,8 +91,8 @@ static bool tenant_admits(struct mqtt_attachment *conn, bool is_established) {
                              &(struct broker_tenant_client){.is_established = is_established});
 }
 
-static void attach(struct mqtt_attachment *conn, struct mqtt_session *session,
-                   enum mqtt_phase phase) {
+static void session_attach(struct mqtt_attachment *conn, struct mqtt_session *session,
+                           enum mqtt_phase phase) {
     assert(session->is_connected && !session->attachment);
     (void)tenant_admits(conn, true);
     rt_timer_cancel(&session->timer);
@@ -107,8 +107,8 @@ static void attach(struct mqtt_attachment *conn, struct mqtt_session *session,
         if (at->group) mqtt_sharing_join(conn, at);
         if (at->is_of_sys) mqtt_sys_want(conn->served);
     }
-    mqtt_delivering_begin(conn);
-    conn->mark = mqtt_shard_mark(conn->engine->shard);
+    mqtt_delivering_assign_ids(conn);
+    conn->mark = mqtt_shard_current_batch(conn->engine->shard);
 }
 
 // Whether the log has lost a change that the device was told of. A former owner of the shard may
@@ -123,7 +123,7 @@ static bool was_rolled_back(const struct mqtt_engine *engine, const struct mqtt_
 
 // Ends the session, since only a CONNACK without "session present" tells a device that it has to
 // subscribe again.
-static void end_rolled_back(struct mqtt_attachment *conn, struct mqtt_session *session) {
+static void rolled_back_session_end(struct mqtt_attachment *conn, struct mqtt_session *session) {
     mqtt_session_warn(session, "session was ended: a restore has undone its latest changes");
     mqtt_count(conn->engine->server, MQTT_STATISTIC_ROLLED_BACK_SESSIONS, 1);
     mqtt_session_end(conn->engine, session, PROTO_MQTT_ADMINISTRATIVE_ACTION);
@@ -135,9 +135,9 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
     struct mqtt_session *session =
         mqtt_sessions_find(&conn->engine->sessions, conn->served->space, client);
     if (session && was_rolled_back(conn->engine, session, stamp))
-        end_rolled_back(conn, session);
+        rolled_back_session_end(conn, session);
     else if (awaits_connection(session, id))
-        attach(conn, session, MQTT_PHASE_OPEN);
+        session_attach(conn, session, MQTT_PHASE_OPEN);
     else if (session && session->is_connected)
         mqtt_attachment_close(conn, PROTO_MQTT_SESSION_TAKEN_OVER);
     else
@@ -148,7 +148,8 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
 
 // Whether the connection's role may take the session. Devices keep their sessions when
 // authentication is switched on or off.
-static bool role_may_take(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+static bool role_may_take_over(const struct mqtt_attachment *conn,
+                               const struct mqtt_session *session) {
     struct rt_bytes owner = mqtt_session_actor(session).role, role = conn->admission->connect.role;
     return !owner.size || rt_bytes_equal(owner, role) ||
            (!role.size && !conn->engine->server->config->authenticates);
@@ -156,7 +157,8 @@ static bool role_may_take(const struct mqtt_attachment *conn, const struct mqtt_
 
 // Whether the device has given up this CONNECT while it waited, and has connected again. Within one
 // gateway the connection numbers decide, which also order CONNECTs of the same millisecond.
-static bool is_overtaken(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+static bool has_newer_connection(const struct mqtt_attachment *conn,
+                                 const struct mqtt_session *session) {
     const struct mqtt_connection_id id = conn->admission->connect.id;
     if (id.front == session->connection.front) return id.number <= session->connection.number;
     return conn->admission->connect.time_ms < session->connected_ms &&
@@ -212,11 +214,11 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
         return PROTO_MQTT_QUOTA_EXCEEDED;
     if (will_may_be_published(conn->admission, session)) return PROTO_MQTT_SERVER_UNAVAILABLE;
     if (!session) return PROTO_MQTT_SUCCESS;
-    if (!role_may_take(conn, session)) {
+    if (!role_may_take_over(conn, session)) {
         mqtt_session_warn(session, "device was refused: the session belongs to another role");
         return PROTO_MQTT_NOT_AUTHORIZED;
     }
-    if (is_overtaken(conn, session)) return PROTO_MQTT_SERVER_UNAVAILABLE;
+    if (has_newer_connection(conn, session)) return PROTO_MQTT_SERVER_UNAVAILABLE;
     if (takeover_is_too_soon(conn, session)) {
         mqtt_session_warn(session, "device was refused: several devices seem to use its client id");
         return PROTO_MQTT_CONNECTION_RATE_EXCEEDED;
@@ -237,7 +239,7 @@ static bool predecessor_may_act(const struct mqtt_engine *engine,
 // ACCEPTING
 
 // Ends the session's older connection with all consequences. Returns whether the session goes on.
-static bool take_over(struct mqtt_attachment *conn, struct mqtt_session *session) {
+static bool session_take_over(struct mqtt_attachment *conn, struct mqtt_session *session) {
     if (is_in_use(session)) mqtt_count(conn->engine->server, MQTT_STATISTIC_TAKEOVERS, 1);
     if (!conn->admission->clean_start)
         return mqtt_session_disconnect(conn->engine, session, PROTO_MQTT_SESSION_TAKEN_OVER);
@@ -253,10 +255,10 @@ static bool is_still_new(const struct mqtt_attachment *conn, const struct mqtt_s
            !session->inbox.count && !(session->received && session->received->count);
 }
 
-static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
+static void session_admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
     struct mqtt_admission *admission = conn->admission;
     struct mqtt_sessions *sessions = &conn->engine->sessions;
-    if (session && take_over(conn, session)) {
+    if (session && session_take_over(conn, session)) {
         admission->connect.was_present = !is_still_new(conn, session);
         // Keeps the later time: the shard's former owner may have known a later removal than this
         // broker does.
@@ -267,7 +269,7 @@ static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
         mqtt_session_init_timer(conn->engine, session);
     }
     mqtt_record_connect(sessions, session, &admission->connect);
-    attach(conn, session, MQTT_PHASE_ACCEPTING);
+    session_attach(conn, session, MQTT_PHASE_ACCEPTING);
 }
 
 // Returns NULL also for a session whose end is due and whose timer is late.
@@ -316,7 +318,7 @@ static bool login_confirm(struct mqtt_admission *admission) {
 
 void mqtt_admission_decide(struct mqtt_attachment *conn) {
     struct mqtt_admission *admission = conn->admission;
-    if (mqtt_attachment_awaits_room(conn)) return;
+    if (mqtt_attachment_awaits_log_capacity(conn)) return;
     const bool lacks_login = !login_confirm(admission);
     if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
                            admission->opened_ns + LOGIN_TIMEOUT_MS * RT_NS_PER_MS)
@@ -326,7 +328,8 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     if (conn->answer.code) return mqtt_attachment_close(conn, conn->answer.code);
     struct mqtt_session *session = find_session(conn);
     if (awaits_connection(session, conn->admission->connect.id)) {
-        attach(conn, session, MQTT_PHASE_ACCEPTING);  // the first answer was lost with its link
+        session_attach(conn, session,
+                       MQTT_PHASE_ACCEPTING);  // the first answer was lost with its link
         return;
     }
     conn->answer.code = refusal_of(conn, session);
@@ -337,5 +340,5 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     else if (predecessor_may_act(conn->engine, session))
         rt_timer_after(&conn->admission->check, CLAIM_POLL_MS * RT_NS_PER_MS);
     else
-        admit(conn, session);
+        session_admit(conn, session);
 }

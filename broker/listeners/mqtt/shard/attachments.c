@@ -20,7 +20,8 @@ static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct
     struct mqtt_attachment *conn = rt_alloc_zero(1, sizeof(*conn) + address_size);
     conn->engine = engine;
     conn->peer = peer;
-    conn->served = mqtt_space_serve(engine, mqtt_sessions_space(&engine->sessions, device->space));
+    conn->served =
+        mqtt_space_serve(engine, mqtt_sessions_ensure_space(&engine->sessions, device->space));
     conn->version = device->version;
     if (engine->server->config->authorizes) conn->password_id = device->password_id;
     conn->address_size = (uint8_t)address_size;
@@ -52,7 +53,7 @@ static void attachment_free(struct mqtt_attachment *conn) {
 // ADVANCING
 
 static void advance_accepting(struct mqtt_attachment *conn) {
-    if (mqtt_attachment_awaits_mark(conn, conn->mark)) return;
+    if (mqtt_attachment_awaits_batch(conn, conn->mark)) return;
     mqtt_attachment_stamp(conn);
     mqtt_peer_connected(conn->peer, &conn->answer);
     mqtt_admission_close(conn);
@@ -75,7 +76,7 @@ static void advance_open(struct mqtt_attachment *conn) {
 
 // A connection that was taken over before its CONNACK gets that first.
 static void advance_closing(struct mqtt_attachment *conn) {
-    if (mqtt_attachment_awaits_mark(conn, conn->mark)) return;
+    if (mqtt_attachment_awaits_batch(conn, conn->mark)) return;
     if (conn->admission) mqtt_peer_connected(conn->peer, &conn->answer);
     if (!conn->answer.code) mqtt_peer_close(conn->peer, conn->close_code);
     attachment_free(conn);
@@ -96,9 +97,9 @@ static void login_review(struct mqtt_attachment *conn) {
         mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_NOT_AUTHORIZED);
 }
 
-static void advance(struct mqtt_attachment *conn) {
+static void conn_advance(struct mqtt_attachment *conn) {
     if (!mqtt_space_has_rules(conn->served)) {
-        mqtt_attachment_await_space(conn);
+        mqtt_attachment_await_namespace(conn);
         return;
     }
     conn->awaits_rules = false;
@@ -119,7 +120,7 @@ static void ready_advance(struct rt_account_wait *turn) {
         struct mqtt_attachment *conn =
             rt_container_of(rt_list_pop_front(&served->ready), struct mqtt_attachment, queue_link);
         conn->is_woken = false;
-        advance(conn);
+        conn_advance(conn);
         if (done == TURN_ATTACHMENTS_MAX) break;
         if (done % UNTIMED_ATTACHMENTS == 0 && rt_account_should_yield(account, loop)) break;
     }
@@ -174,26 +175,26 @@ void mqtt_space_unserve(struct mqtt_served_space *served) {
 
 // EVENTS OF THE LINKS
 
-static void peer_connects(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
-                          const struct mqtt_connect *connect) {
+static void on_peer_connect(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
+                            const struct mqtt_connect *connect) {
     mqtt_admission_open(attachment_new(engine, peer, &connect->device), id, connect);
 }
 
-static void peer_claims(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
-                        const struct mqtt_device_facts *device, struct mqtt_stamp stamp) {
+static void on_peer_claim(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
+                          const struct mqtt_device_facts *device, struct mqtt_stamp stamp) {
     mqtt_admission_claim(attachment_new(engine, peer, device), id, device->client, stamp);
 }
 
-static void peer_requests(void *owner, const struct mqtt_request *request) {
+static void on_peer_request(void *owner, const struct mqtt_request *request) {
     struct mqtt_attachment *conn = owner;
     if (conn->phase == MQTT_PHASE_OPEN && !conn->has_disconnect) mqtt_pipeline_add(conn, request);
 }
 
-static void peer_has_room(void *conn) {
+static void on_peer_capacity(void *conn) {
     mqtt_attachment_wake(conn);
 }
 
-static void peer_lost(void *owner) {
+static void on_peer_lost(void *owner) {
     struct mqtt_attachment *conn = owner;
     struct mqtt_engine *engine = conn->engine;
     struct mqtt_session *session = conn->session;
@@ -208,11 +209,11 @@ static void peer_lost(void *owner) {
 
 void mqtt_attachments_start(struct mqtt_engine *engine) {
     engine->link_events =
-        (struct mqtt_peer_events){.connect = peer_connects,
-                                  .claim = peer_claims,
-                                  .request = peer_requests,
-                                  .has_room = peer_has_room,
-                                  .lost = peer_lost,
+        (struct mqtt_peer_events){.connect = on_peer_connect,
+                                  .claim = on_peer_claim,
+                                  .request = on_peer_request,
+                                  .has_room = on_peer_capacity,
+                                  .lost = on_peer_lost,
                                   .checks_permissions = engine->server->config->authorizes};
     engine->links = mqtt_shard_end_open(engine->shard->loop, engine->shard->count,
                                         &engine->link_events, engine);

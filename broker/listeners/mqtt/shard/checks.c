@@ -118,7 +118,7 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
     rt_err err = mqtt_check_delivery(served->watch.rules, &actor, message);
     if (err == RT_EAGAIN && session->attachment) {
         session->attachment->awaits_rules = true;
-        mqtt_attachment_await_space(session->attachment);
+        mqtt_attachment_await_namespace(session->attachment);
     }
     return err != RT_EACCESS;
 }

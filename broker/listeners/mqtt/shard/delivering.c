@@ -52,7 +52,7 @@ static void item_remove(struct mqtt_engine *engine, struct mqtt_session *session
         conn->sent_qos2--;
     mqtt_record_remove(&engine->sessions, session, index);
     if (!conn) return;
-    if (index > conn->sent) mqtt_transients_keep_turns(conn, index);
+    if (index > conn->sent) mqtt_transients_keep_order(conn, index);
     if (index < conn->sent)
         conn->sent--;
     else
@@ -71,15 +71,16 @@ static void item_finish(struct mqtt_attachment *conn, uint32_t index) {
 static void item_release(struct mqtt_attachment *conn, uint32_t index) {
     mqtt_record_release(&conn->engine->sessions, conn->session, index);
     mqtt_inbox_at(&conn->session->inbox, index)->mark =
-        (uint32_t)mqtt_shard_mark(conn->engine->shard);
+        (uint32_t)mqtt_shard_current_batch(conn->engine->shard);
 }
 
 // Makes the item after a dropped one, now at `index`, wait until the drop is stored. The shard's
 // next owner sends every item that has an id, so after a crash the dropped item could otherwise
 // follow it.
-static void successor_hold(struct mqtt_engine *engine, struct mqtt_inbox *inbox, uint32_t index) {
+static void next_item_await_log(struct mqtt_engine *engine, struct mqtt_inbox *inbox,
+                                uint32_t index) {
     if (index < inbox->begun)
-        mqtt_inbox_at(inbox, index)->mark = (uint32_t)mqtt_shard_mark(engine->shard);
+        mqtt_inbox_at(inbox, index)->mark = (uint32_t)mqtt_shard_current_batch(engine->shard);
 }
 
 // The number of items that some connection may have got. They are the first ones.
@@ -127,7 +128,7 @@ bool mqtt_delivering_is_full(const struct mqtt_engine *engine, const struct mqtt
     return exceeds_limit(engine, session, true);
 }
 
-bool mqtt_delivering_lacks_room(const struct mqtt_session *session) {
+bool mqtt_delivering_lacks_capacity(const struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
     const uint64_t bytes =
         mqtt_greater(session->inbox.bytes, (uint64_t)session->inbox.count * MESSAGE_BYTES_MIN);
@@ -135,16 +136,17 @@ bool mqtt_delivering_lacks_room(const struct mqtt_session *session) {
            bytes > (uint64_t)served->engine->settings->inbox_quota_bytes;
 }
 
-void mqtt_delivering_watch(const struct mqtt_engine *engine, const struct mqtt_session *session) {
+void mqtt_delivering_watch_quota(const struct mqtt_engine *engine,
+                                 const struct mqtt_session *session) {
     struct mqtt_served_space *served = session->space->served;
     if (!mqtt_delivering_is_full(engine, session)) return;
-    mqtt_session_note_full(session);
+    mqtt_session_record_full(session);
     if (!rt_timer_is_armed(&served->quota_timer))
         mqtt_session_warn(session,
                           "a session is full: it keeps its messages, but is ended at "
                           "geminga.mqttInboxQuotaBytes or when its tenant's memory is used up; "
                           "geminga.mqttDropWhenFull=true drops the oldest instead");
-    if (!served->has_exceeded_quota && mqtt_delivering_lacks_room(session)) {
+    if (!served->has_exceeded_quota && mqtt_delivering_lacks_capacity(session)) {
         served->has_exceeded_quota = true;
         rt_timer_after(&served->quota_timer, 0);
     } else if (!rt_timer_is_armed(&served->quota_timer)) {
@@ -177,20 +179,20 @@ static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
     return mqtt_lesser(window + ahead, MQTT_INBOX_BEGUN_MAX);
 }
 
-void mqtt_delivering_begin(struct mqtt_attachment *conn) {
+void mqtt_delivering_assign_ids(struct mqtt_attachment *conn) {
     struct mqtt_inbox *inbox = &conn->session->inbox;
     uint32_t first = inbox->begun, end = (uint32_t)mqtt_lesser(inbox->count, ids_wanted(conn));
     if (first >= end) return;
     mqtt_record_begun(&conn->engine->sessions, conn->session, end);
-    uint64_t mark = mqtt_shard_mark(conn->engine->shard);
+    uint64_t mark = mqtt_shard_current_batch(conn->engine->shard);
     for (uint32_t i = first; i < end; i++) {
         mqtt_inbox_at(inbox, i)->mark = (uint32_t)mark;
         mqtt_inbox_at(inbox, i)->is_unsent = true;
     }
-    mqtt_attachment_awaits_mark(conn, mark);
+    mqtt_attachment_awaits_batch(conn, mark);
 }
 
-void mqtt_delivering_take_back(struct mqtt_engine *engine, struct mqtt_session *session) {
+void mqtt_delivering_free_unsent_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
     uint32_t count = count_possibly_sent(&session->inbox);
     if (count < session->inbox.begun) mqtt_record_begun(&engine->sessions, session, count);
 }
@@ -199,11 +201,11 @@ void mqtt_delivering_take_back(struct mqtt_engine *engine, struct mqtt_session *
 
 // The latest mark with the item's low bits. For a very old item it is too high, which is harmless.
 static uint64_t item_mark(const struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
-    uint64_t present = mqtt_shard_mark(conn->engine->shard);
+    uint64_t present = mqtt_shard_current_batch(conn->engine->shard);
     return present - (uint32_t)((uint32_t)present - item->mark);
 }
 
-static void payloads_loaded(struct mqtt_payload_load *load) {
+static void on_payloads_loaded(struct mqtt_payload_load *load) {
     struct mqtt_attachment *conn = rt_container_of(load, struct mqtt_attachment, load);
     mqtt_delivering_send(conn);  // the cache may drop the payloads after this callback
     mqtt_attachment_wake(conn);
@@ -220,7 +222,7 @@ static void payloads_load(struct mqtt_attachment *conn) {
         if (count && bytes > LOAD_BYTES_MAX) break;
         payloads[count++] = payload;
     }
-    mqtt_payloads_load(conn->engine->shard, &conn->load, payloads, count, payloads_loaded);
+    mqtt_payloads_load(conn->engine->shard, &conn->load, payloads, count, on_payloads_loaded);
 }
 
 static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *item,
@@ -254,8 +256,8 @@ static bool item_is_too_large(const struct mqtt_attachment *conn,
 
 // Drops an item that is expired, denied or too large. Returns false if the device may have the
 // message. This connection has not sent the item yet.
-static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
-                               const struct mqtt_message *message) {
+static bool item_drop_if_unsendable(struct mqtt_attachment *conn, uint32_t index,
+                                    const struct mqtt_message *message) {
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
     uint64_t now_ms = mqtt_engine_wall_ms(conn->engine);
     if (conn->sweep_ms && now_ms - conn->sweep_ms <= SWEEP_GRACE_MS) now_ms = conn->sweep_ms;
@@ -273,24 +275,24 @@ static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
         return true;
     }
     item_finish(conn, index);
-    successor_hold(conn->engine, &conn->session->inbox, index);
+    next_item_await_log(conn->engine, &conn->session->inbox, index);
     return true;
 }
 
 // Drops further unfit items, so that they share one write: after a drop nothing is sent until it is
 // stored. The other items do not expire during a quick write, or a backlog that expires steadily
 // would never be sent.
-static void unfit_sweep(struct mqtt_attachment *conn) {
+static void unsendable_items_drop(struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     conn->sweep_ms = mqtt_engine_wall_ms(conn->engine);
     for (uint32_t i = conn->sent; i < inbox->begun && i < conn->sent + SWEEP_KEPT_MAX;) {
         const struct mqtt_inbox_item *item = mqtt_inbox_at(inbox, i);
         struct mqtt_message message;
         if (item->is_released || !mqtt_payload_peek(conn->engine->shard, item->payload, &message) ||
-            !item_drop_if_unfit(conn, i, &message))
+            !item_drop_if_unsendable(conn, i, &message))
             i++;
     }
-    conn->sweep_mark = mqtt_shard_mark(conn->engine->shard);
+    conn->sweep_mark = mqtt_shard_current_batch(conn->engine->shard);
 }
 
 // Returns false if the next item has to wait.
@@ -298,17 +300,17 @@ static bool item_send_next(struct mqtt_attachment *conn) {
     struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, conn->sent);
     struct mqtt_message message;
     if (!item->is_released && mqtt_delivering_is_window_full(conn)) return false;
-    if (mqtt_attachment_awaits_mark(conn, item_mark(conn, item))) return false;
+    if (mqtt_attachment_awaits_batch(conn, item_mark(conn, item))) return false;
     if (item->is_released) {
         mqtt_peer_release(conn->peer, item->packet_id, item->payload->number, PROTO_MQTT_SUCCESS);
     } else {
-        if (!mqtt_attachment_can_take(conn) || !mqtt_releasing_precede(conn, item)) return false;
+        if (!mqtt_attachment_can_receive(conn) || !mqtt_releasing_precede(conn, item)) return false;
         if (!mqtt_payload_peek(conn->engine->shard, item->payload, &message)) {
             payloads_load(conn);
             return false;
         }
-        if (item_drop_if_unfit(conn, conn->sent, &message)) {
-            unfit_sweep(conn);
+        if (item_drop_if_unsendable(conn, conn->sent, &message)) {
+            unsendable_items_drop(conn);
             return true;
         }
         if (conn->awaits_rules) return false;
@@ -327,11 +329,11 @@ void mqtt_delivering_send(struct mqtt_attachment *conn) {
     bool goes_on = mqtt_attachment_may_send(conn);
     if (goes_on) mqtt_releasing_begin(conn);
     while (goes_on)
-        goes_on = !mqtt_attachment_awaits_mark(conn, conn->sweep_mark) &&
+        goes_on = !mqtt_attachment_awaits_batch(conn, conn->sweep_mark) &&
                   mqtt_transients_send(conn) && conn->sent < inbox->begun && item_send_next(conn);
-    if (!mqtt_attachment_awaits_mark(conn, conn->sweep_mark) && !conn->load.loading)
+    if (!mqtt_attachment_awaits_batch(conn, conn->sweep_mark) && !conn->load.loading)
         conn->sweep_ms = 0;
-    mqtt_delivering_begin(conn);
+    mqtt_delivering_assign_ids(conn);
 }
 
 // ACKNOWLEDGEMENTS

@@ -30,7 +30,7 @@ void mqtt_attachment_close(struct mqtt_attachment *conn, uint8_t code) {
     assert(!conn->session);
     conn->phase = MQTT_PHASE_CLOSING;
     conn->close_code = code;
-    conn->mark = mqtt_shard_mark(conn->engine->shard);
+    conn->mark = mqtt_shard_current_batch(conn->engine->shard);
     mqtt_attachment_wake(conn);
 }
 
@@ -48,7 +48,7 @@ static void connection_end(struct mqtt_engine *engine, struct mqtt_session *sess
                                (uint64_t)engine->settings->session_expiry_max_s);
     if (disconnect.cancels_will && session->will)
         mqtt_record_clear_will(&engine->sessions, session);
-    mqtt_delivering_take_back(engine, session);
+    mqtt_delivering_free_unsent_ids(engine, session);
     mqtt_record_disconnect(&engine->sessions, session, mqtt_engine_wall_ms(engine),
                            (uint32_t)expiry_s);
     if (conn) mqtt_attachment_close(conn, code);
@@ -135,7 +135,7 @@ static bool timer_must_wait(struct mqtt_engine *engine, struct mqtt_session *ses
     if (engine->timer_turn_ns != now_ns) engine->timers_in_turn = 0;
     engine->timer_turn_ns = now_ns;
     if (++engine->timers_in_turn > TURN_TIMERS_MAX) return true;
-    if (mqtt_shard_is_pressed(engine->shard)) return true;
+    if (mqtt_shard_is_backlogged(engine->shard)) return true;
     if (!session->will || session->is_orphan) return false;
     return mqtt_will_awaits_rules(session) || mqtt_publisher_is_full(served->publisher);
 }

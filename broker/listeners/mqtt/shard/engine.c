@@ -38,15 +38,15 @@ static bool await_log_if(struct mqtt_attachment *conn, bool must_wait) {
     return must_wait;
 }
 
-bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark) {
-    return await_log_if(conn, mark > mqtt_shard_stored(conn->engine->shard));
+bool mqtt_attachment_awaits_batch(struct mqtt_attachment *conn, uint64_t mark) {
+    return await_log_if(conn, mark > mqtt_shard_stored_batch(conn->engine->shard));
 }
 
-bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn) {
-    return await_log_if(conn, mqtt_shard_is_pressed(conn->engine->shard));
+bool mqtt_attachment_awaits_log_capacity(struct mqtt_attachment *conn) {
+    return await_log_if(conn, mqtt_shard_is_backlogged(conn->engine->shard));
 }
 
-void mqtt_attachment_await_space(struct mqtt_attachment *conn) {
+void mqtt_attachment_await_namespace(struct mqtt_attachment *conn) {
     if (!rt_list_is_linked(&conn->space_link))
         rt_list_push_back(&conn->served->waiting, &conn->space_link);
 }
@@ -100,7 +100,7 @@ static void orphan_sessions(const struct mqtt_served_space *served) {
     }
 }
 
-static void rules_changed(struct mqtt_rules_watch *watch) {
+static void on_rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, watch);
     served->allows_all = mqtt_rules_allow_all(watch->rules);
     if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
@@ -114,21 +114,21 @@ static void rules_changed(struct mqtt_rules_watch *watch) {
 }
 
 // Only waiting devices are woken. The others meet the change with their next message.
-static void tables_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
-                           struct rt_bytes space, struct rt_bytes key) {
+static void on_tables_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                              struct rt_bytes space, struct rt_bytes key) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, tables);
     (void)space, (void)key;
     if (kind == BROKER_TABLE_ENDS) owners_review(served->engine);
     mqtt_space_wake(served);
 }
 
-static void publisher_has_room(void *served) {
+static void on_publisher_capacity(void *served) {
     mqtt_space_wake(served);
 }
 
 // Removes the received id. If it were kept, a repeated PUBLISH would be told that its message is
 // stored.
-static void intent_refused(void *context, struct rt_bytes client, uint16_t packet_id) {
+static void on_intent_refused(void *context, struct rt_bytes client, uint16_t packet_id) {
     const struct mqtt_served_space *served = context;
     struct mqtt_sessions *sessions = &served->engine->sessions;
     struct mqtt_session *session = mqtt_sessions_find(sessions, served->space, client);
@@ -143,12 +143,12 @@ static bool uses_tables(const struct mqtt_server *server) {
 void mqtt_space_follow(struct mqtt_served_space *served) {
     const struct mqtt_engine *engine = served->engine;
     const struct mqtt_space *space = served->space;
-    served->feed = mqtt_feed_of(engine->shard, space->name);
-    served->publisher = mqtt_publisher_of(engine->shard, space->name);
-    mqtt_publisher_on_room(served->publisher, publisher_has_room, served);
-    mqtt_publisher_on_refusal(served->publisher, intent_refused, served);
-    mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, rules_changed);
-    served->tables.changed = tables_changed;
+    served->feed = mqtt_feed_ensure(engine->shard, space->name);
+    served->publisher = mqtt_publisher_ensure(engine->shard, space->name);
+    mqtt_publisher_on_capacity(served->publisher, on_publisher_capacity, served);
+    mqtt_publisher_on_refusal(served->publisher, on_intent_refused, served);
+    mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, on_rules_changed);
+    served->tables.changed = on_tables_changed;
     if (uses_tables(engine->server))
         broker_tables_watch(broker_service_tables(engine->server->service), &served->tables);
 }
@@ -173,7 +173,7 @@ void mqtt_session_warn(const struct mqtt_session *session, const char *event) {
         mqtt_session_warn_always(session, event);
 }
 
-void mqtt_session_note_full(const struct mqtt_session *session) {
+void mqtt_session_record_full(const struct mqtt_session *session) {
     struct mqtt_engine *engine = session->space->served->engine;
     size_t at = 0;
     while (at < MQTT_OVERFLOWS_MAX &&
@@ -195,7 +195,7 @@ void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason
     if (!session->dropped) session->dropped = rt_alloc_zero(MQTT_DROP_REASONS, sizeof(uint32_t));
     if (reason == MQTT_DROP_FULL && !session->dropped[reason])
         mqtt_session_warn(session, "full inbox began to drop its oldest messages");
-    if (reason == MQTT_DROP_FULL) mqtt_session_note_full(session);
+    if (reason == MQTT_DROP_FULL) mqtt_session_record_full(session);
     if (session->dropped[reason] < UINT32_MAX) session->dropped[reason]++;
     session->space->served->traffic.dropped += reason == MQTT_DROP_FULL || reason == MQTT_DROP_SLOW;
     mqtt_count(session->space->served->engine->server, statistics[reason], 1);

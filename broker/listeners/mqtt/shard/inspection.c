@@ -10,12 +10,12 @@ static bool has_stopped_acknowledging(const struct mqtt_attachment *conn) {
            mqtt_attachment_now_s(conn) - conn->awaited_s > TIMEOUT_S;
 }
 
-static enum mqtt_hindrance hindrance_of(const struct mqtt_session *session) {
+static enum mqtt_hindrance blocked_reason_of(const struct mqtt_session *session) {
     const struct mqtt_attachment *conn = session->attachment;
     if (!conn) return session->is_connected ? MQTT_HINDRANCE_UNCLAIMED : MQTT_HINDRANCE_OFFLINE;
     if (conn->phase != MQTT_PHASE_OPEN) return MQTT_HINDRANCE_STORAGE;
     if (mqtt_delivering_is_window_full(conn)) return MQTT_HINDRANCE_WINDOW_FULL;
-    if (!mqtt_peer_can_take(conn->peer)) return MQTT_HINDRANCE_SOCKET_FULL;
+    if (!mqtt_peer_can_receive(conn->peer)) return MQTT_HINDRANCE_SOCKET_FULL;
     if (has_stopped_acknowledging(conn)) return MQTT_HINDRANCE_UNACKNOWLEDGED;
     if (conn->is_subscribing || conn->subacks) return MQTT_HINDRANCE_SUBSCRIBING;
     if (conn->sent < session->inbox.count || conn->scanning) return MQTT_HINDRANCE_STORAGE;
@@ -35,7 +35,7 @@ static struct mqtt_session_view session_view(const struct mqtt_session *session)
                                      .waiting = session->inbox.count,
                                      .inbox_bytes = session->inbox.bytes,
                                      .unreleased = session->received ? session->received->count : 0,
-                                     .hindrance = hindrance_of(session)};
+                                     .hindrance = blocked_reason_of(session)};
     if (session->will) view.will_topic = mqtt_will_message(session->will).topic;
     if (conn) {
         view.address = RT_BYTES(conn->address, conn->address_size);
@@ -97,9 +97,9 @@ static struct mqtt_session *find_session(const struct mqtt_engine *engine, struc
     return space ? mqtt_sessions_find(&engine->sessions, space, client) : NULL;
 }
 
-bool mqtt_shard_show_session(struct mqtt_shard *shard, struct rt_bytes space,
-                             struct rt_bytes client, struct rt_arena *arena,
-                             struct mqtt_session_details *details) {
+bool mqtt_shard_describe_session(struct mqtt_shard *shard, struct rt_bytes space,
+                                 struct rt_bytes client, struct rt_arena *arena,
+                                 struct mqtt_session_details *details) {
     struct mqtt_engine *engine = mqtt_engine_of(shard);
     const struct mqtt_session *session = find_session(engine, space, client);
     if (!session) return false;

@@ -74,9 +74,9 @@ struct mqtt_session_details {
     struct mqtt_subscription_view *subscriptions;  // view.subscriptions of them, in the arena
 };
 // Returns false if there is no such session.
-bool mqtt_shard_show_session(struct mqtt_shard *shard, struct rt_bytes space,
-                             struct rt_bytes client, struct rt_arena *arena,
-                             struct mqtt_session_details *details);
+bool mqtt_shard_describe_session(struct mqtt_shard *shard, struct rt_bytes space,
+                                 struct rt_bytes client, struct rt_arena *arena,
+                                 struct mqtt_session_details *details);
 
 // Closes the connection with code 0x98, publishes the will and discards the session. Returns false
 // if there is no such session. The caller waits for the log before it answers.

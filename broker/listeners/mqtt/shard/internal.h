@@ -189,17 +189,17 @@ bool mqtt_space_has_rules(const struct mqtt_served_space *served);
 void mqtt_space_wake(struct mqtt_served_space *served);
 // Makes the session an orphan if its user has been removed.
 void mqtt_session_review_owner(struct mqtt_session *session);
-void mqtt_session_note_full(const struct mqtt_session *session);
+void mqtt_session_record_full(const struct mqtt_session *session);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);
 // Logs without the rate limit, for a loss that only the log attributes to its session.
 void mqtt_session_warn_always(const struct mqtt_session *session, const char *event);
 void mqtt_attachment_stamp(const struct mqtt_attachment *conn);
 void mqtt_attachment_wake(struct mqtt_attachment *conn);
-void mqtt_attachment_await_space(struct mqtt_attachment *conn);
+void mqtt_attachment_await_namespace(struct mqtt_attachment *conn);
 // If one of these returns true, the attachment is woken when the log has stored more.
-bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark);
-bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn);
+bool mqtt_attachment_awaits_batch(struct mqtt_attachment *conn, uint64_t mark);
+bool mqtt_attachment_awaits_log_capacity(struct mqtt_attachment *conn);
 
 // checks.c: permissions. These two fail with RT_EACCESS if denied, and with RT_EAGAIN if the rules
 // are not known. They count a denial, and write it to the audit log.
@@ -224,14 +224,14 @@ void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored se
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
 // Sets and returns `*is_spared`: whether the publish must be let through, since a refusal would
 // keep the device from its inbox. The caller counts such a publish in `spared_publishes`.
-bool mqtt_attachment_spare_publish(const struct mqtt_attachment *conn, bool *is_spared);
+bool mqtt_attachment_exempt_publish(const struct mqtt_attachment *conn, bool *is_spared);
 // Whether the inboxes have memory for a new message of QoS 1 or 2. A refusal is counted and logged.
 bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spared);
 // The window for the inbox, which is smaller while the tenant has no memory left.
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn);
 void mqtt_attachment_await_memory(struct mqtt_attachment *conn);  // wakes it after a few ms
-// As mqtt_peer_can_take() and mqtt_peer_deliver(), within the tenant's memory in flight.
-bool mqtt_attachment_can_take(struct mqtt_attachment *conn);
+// As mqtt_peer_can_receive() and mqtt_peer_deliver(), within the tenant's memory in flight.
+bool mqtt_attachment_can_receive(struct mqtt_attachment *conn);
 void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
                              const struct mqtt_delivery *delivery);
 
@@ -258,7 +258,7 @@ void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipien
 bool mqtt_transients_send(struct mqtt_attachment *conn);
 // Call this before dropping the unsent item at `index`, so that the QoS 0 messages before it still
 // wait for earlier items.
-void mqtt_transients_keep_turns(struct mqtt_attachment *conn, uint32_t index);
+void mqtt_transients_keep_order(struct mqtt_attachment *conn, uint32_t index);
 // Call this after that drop, so that the QoS 0 messages that followed the item wait until the drop
 // is stored.
 void mqtt_transients_hold(struct mqtt_attachment *conn, uint32_t index);
@@ -285,16 +285,17 @@ void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id);
 void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device);
 bool mqtt_delivering_is_full(const struct mqtt_engine *engine, const struct mqtt_session *session);
 // Whether the session has to end if it is full.
-bool mqtt_delivering_lacks_room(const struct mqtt_session *session);
+bool mqtt_delivering_lacks_capacity(const struct mqtt_session *session);
 // Called when the inbox has grown or was loaded. If it is full, `quota_timer` checks it from now
 // on.
 // Polled because the room for inboxes moves with the memory that other tenants and loops use.
 enum { MQTT_QUOTA_POLL_MS = 200 };
-void mqtt_delivering_watch(const struct mqtt_engine *engine, const struct mqtt_session *session);
+void mqtt_delivering_watch_quota(const struct mqtt_engine *engine,
+                                 const struct mqtt_session *session);
 // Drops the oldest unsent items of a full inbox.
 void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session);
 // Gives packet ids to the items that are sent next.
-void mqtt_delivering_begin(struct mqtt_attachment *conn);
+void mqtt_delivering_assign_ids(struct mqtt_attachment *conn);
 // Whether the next item of the inbox has to wait for an acknowledgement.
 bool mqtt_delivering_is_window_full(const struct mqtt_attachment *conn);
 void mqtt_delivering_send(struct mqtt_attachment *conn);
@@ -303,7 +304,7 @@ void mqtt_delivering_send(struct mqtt_attachment *conn);
 uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
                                      const struct mqtt_request *request);
 // Called when the connection has ended. Items that were not sent lose their packet ids.
-void mqtt_delivering_take_back(struct mqtt_engine *engine, struct mqtt_session *session);
+void mqtt_delivering_free_unsent_ids(struct mqtt_engine *engine, struct mqtt_session *session);
 
 // sharing.c: shared subscriptions
 void mqtt_sharing_join(struct mqtt_attachment *conn, const struct mqtt_subscription *subscription);
@@ -334,7 +335,7 @@ void mqtt_sys_want(struct mqtt_served_space *served);        // a connected devi
 // is woken when the first statistics have come, or within a second.
 bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn);
 // Sends the present values as retained messages.
-void mqtt_sys_greet(struct mqtt_attachment *conn, struct rt_bytes filter);
+void mqtt_sys_send_current(struct mqtt_attachment *conn, struct rt_bytes filter);
 void mqtt_sys_close(struct mqtt_served_space *served);
 
 // subscribing.c: one SUBSCRIBE or UNSUBSCRIBE

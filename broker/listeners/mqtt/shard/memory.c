@@ -25,13 +25,13 @@ enum {
 
 // STATE
 
-static size_t inboxes_reserve(const struct mqtt_served_space *served) {
+static size_t inboxes_reserved_bytes(const struct mqtt_served_space *served) {
     return INBOX_RESERVES * mqtt_reserve_bytes(&served->inboxes, served->engine->shard->count);
 }
 
 static bool inboxes_overflow(const struct mqtt_served_space *served) {
     return served->inboxes_are_full &&
-           served->space->inbox_bytes > BLOCKING_RESERVES * inboxes_reserve(served);
+           served->space->inbox_bytes > BLOCKING_RESERVES * inboxes_reserved_bytes(served);
 }
 
 // Blocks the feed, since refusals stop only this shard's own publishers. The messages of all others
@@ -62,7 +62,7 @@ void mqtt_space_charge(struct mqtt_served_space *served) {
     const struct mqtt_space *space = served->space;
     mqtt_usage_set(&served->sessions, mqtt_space_memory_bytes(space) + served->attachment_bytes);
     mqtt_usage_set(&served->inboxes, space->inbox_bytes);
-    served->inboxes_are_full = space->inbox_bytes > inboxes_reserve(served) &&
+    served->inboxes_are_full = space->inbox_bytes > inboxes_reserved_bytes(served) &&
                                !rt_budget_admits(served->inboxes.budget, MQTT_USAGE_STEP);
     if (inboxes_overflow(served) && !rt_timer_is_armed(&served->block_timer)) feed_block(served);
 }
@@ -75,13 +75,14 @@ bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
 }
 
 // What each inbox of the shard may take when its tenant has no memory left.
-static size_t inbox_reserve(const struct mqtt_served_space *served) {
-    return inboxes_reserve(served) / mqtt_greater(1, served->engine->sessions.filled_inboxes);
+static size_t inbox_reserved_bytes(const struct mqtt_served_space *served) {
+    return inboxes_reserved_bytes(served) /
+           mqtt_greater(1, served->engine->sessions.filled_inboxes);
 }
 
 // Before MQTT 5 a refusal ends the connection. A device that repeats its publishes after each
 // CONNECT would then never empty its inbox.
-bool mqtt_attachment_spare_publish(const struct mqtt_attachment *conn, bool *is_spared) {
+bool mqtt_attachment_exempt_publish(const struct mqtt_attachment *conn, bool *is_spared) {
     *is_spared = conn->version < PROTO_MQTT_V5 && conn->session->inbox.count &&
                  conn->spared_publishes < SPARED_PUBLISHES_MAX;
     return *is_spared;
@@ -90,7 +91,7 @@ bool mqtt_attachment_spare_publish(const struct mqtt_attachment *conn, bool *is_
 bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spared) {
     struct mqtt_served_space *served = conn->served;
     if (served->inboxes_are_full) mqtt_space_charge(served);  // the tenant may have room again
-    if (!served->inboxes_are_full || mqtt_attachment_spare_publish(conn, is_spared)) return true;
+    if (!served->inboxes_are_full || mqtt_attachment_exempt_publish(conn, is_spared)) return true;
     rt_budget_count_refusal(served->inboxes.budget);
     mqtt_session_warn(conn->session,
                       "publish refused: the tenant's memory is used up, and sessions have too many "
@@ -100,14 +101,14 @@ bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spare
 
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn) {
     if (!conn->served->inboxes_are_full) return conn->window;
-    uint64_t items = mqtt_greater(WINDOW_MIN, inbox_reserve(conn->served) / ITEM_BYTES);
+    uint64_t items = mqtt_greater(WINDOW_MIN, inbox_reserved_bytes(conn->served) / ITEM_BYTES);
     return (uint32_t)mqtt_lesser(conn->window, items);
 }
 
 // DELIVERIES. A few bytes on a link may become a whole packet for each device, so the shard charges
 // these packets before a gateway writes them.
 
-static void sent_release(struct rt_timer *timer) {
+static void sent_bytes_release(struct rt_timer *timer) {
     struct mqtt_served_space *served = rt_container_of(timer, struct mqtt_served_space, sent_timer);
     served->sent_bytes = 0;
     mqtt_usage_set(&served->sent, 0);
@@ -128,7 +129,7 @@ static void memory_check(struct rt_timer *timer) {
     mqtt_space_wake(served);
 }
 
-static void sent_charge(struct mqtt_served_space *served) {
+static void sent_bytes_charge(struct mqtt_served_space *served) {
     mqtt_usage_set(&served->sent, served->sent_bytes);
     if (!rt_timer_is_armed(&served->sent_timer))
         rt_timer_after(&served->sent_timer, SENT_HOLD_MS * RT_NS_PER_MS);
@@ -138,12 +139,12 @@ static void sent_charge(struct mqtt_served_space *served) {
 
 void mqtt_attachment_await_memory(struct mqtt_attachment *conn) {
     struct rt_timer *timer = &conn->served->memory_timer;
-    mqtt_attachment_await_space(conn);
+    mqtt_attachment_await_namespace(conn);
     if (!rt_timer_is_armed(timer)) rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
-bool mqtt_attachment_can_take(struct mqtt_attachment *conn) {
-    if (!conn->served->holds_deliveries) return mqtt_peer_can_take(conn->peer);
+bool mqtt_attachment_can_receive(struct mqtt_attachment *conn) {
+    if (!conn->served->holds_deliveries) return mqtt_peer_can_receive(conn->peer);
     mqtt_attachment_await_memory(conn);
     return false;
 }
@@ -165,7 +166,7 @@ void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
     served->sent_bytes += DELIVERY_BYTES + message->topic.size + message->properties.size +
                           delivery->identifier_count * sizeof(uint32_t) +
                           (is_shared ? 0 : message->payload.size);
-    if (served->sent_bytes >= served->sent.bytes + SENT_STEP_BYTES) sent_charge(served);
+    if (served->sent_bytes >= served->sent.bytes + SENT_STEP_BYTES) sent_bytes_charge(served);
 }
 
 // OPENING AND CLOSING
@@ -178,7 +179,7 @@ void mqtt_space_memory_open(struct mqtt_served_space *served) {
     mqtt_usage_open_flight(&served->requests, loop, name);
     mqtt_usage_open_flight(&served->transients, loop, name);
     mqtt_usage_open_flight(&served->sent, loop, name);
-    rt_timer_init(&served->sent_timer, loop, sent_release, "mqtt.sent");
+    rt_timer_init(&served->sent_timer, loop, sent_bytes_release, "mqtt.sent");
     rt_timer_init(&served->memory_timer, loop, memory_check, "mqtt.memory");
     rt_timer_init(&served->block_timer, loop, block_check, "mqtt.block");
 }

@@ -86,7 +86,7 @@ rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body) {
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(name) || duty > DUTY_FOLLOWS)
         return RT_ECORRUPT;
     struct access_cache *self =
-        standby_state_of(engine, mqtt_sessions_space(&engine->sessions, name));
+        standby_state_of(engine, mqtt_sessions_ensure_space(&engine->sessions, name));
     self->duty = (enum duty)duty;
     self->has_handed_over = has_handed_over;
     return RT_OK;
@@ -122,7 +122,7 @@ static void session_migrate(const struct access_cache *self, struct mqtt_session
         mqtt_record_remove_all_ids(sessions, session);
 }
 
-static void space_migrate(struct access_cache *self) {
+static void namespace_migrate(struct access_cache *self) {
     const struct mqtt_sessions *sessions = &self->engine->sessions;
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
@@ -135,7 +135,7 @@ static void space_migrate(struct access_cache *self) {
 void mqtt_migration_start(struct mqtt_engine *engine) {
     rt_list_each (node, &engine->access_caches) {
         struct access_cache *self = standby_state_at(node);
-        if (self->duty) space_migrate(self);
+        if (self->duty) namespace_migrate(self);
         rt_timer_after(&self->retry, 0);
     }
 }

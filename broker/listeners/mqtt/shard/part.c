@@ -81,8 +81,8 @@ static void part_start(void *state) {
         mqtt_session_init_timer(engine, session);
         mqtt_session_schedule(engine, session);
         mqtt_session_review_owner(session);
-        if (inbox_is_full(engine->settings, &session->inbox)) mqtt_session_note_full(session);
-        if (!engine->settings->drops_when_full) mqtt_delivering_watch(engine, session);
+        if (inbox_is_full(engine->settings, &session->inbox)) mqtt_session_record_full(session);
+        if (!engine->settings->drops_when_full) mqtt_delivering_watch_quota(engine, session);
     }
     if (sessions->broadcast.space) mqtt_space_serve(engine, sessions->broadcast.space);
     mqtt_gaps_start(engine);
@@ -97,17 +97,17 @@ static bool part_write_images(void *state, bool is_first_step) {
     if (is_first_step) {
         engine->image_slot = 0;
         engine->image_end = sessions->slot_count;
-        mqtt_image_of_broadcast(sessions);
+        mqtt_image_write_broadcast(sessions);
         mqtt_migration_write_images(engine);
     }
     while (engine->image_slot < engine->image_end && !mqtt_shard_step_is_full(engine->shard)) {
         const struct mqtt_session *session = sessions->slots[engine->image_slot++];
-        if (session) mqtt_image_of_session(sessions, session);
+        if (session) mqtt_image_write_session(sessions, session);
     }
     return engine->image_slot == engine->image_end;
 }
 
-static void part_stored(void *state) {
+static void on_batch_stored(void *state) {
     struct mqtt_engine *engine = state;
     rt_list_each_safe (node, &engine->storing) {
         mqtt_attachment_wake(rt_container_of(node, struct mqtt_attachment, queue_link));
@@ -142,5 +142,5 @@ const struct mqtt_part_kind mqtt_sessions_part = {.open = part_open,
                                                   .apply = part_apply,
                                                   .start = part_start,
                                                   .write_images = part_write_images,
-                                                  .stored = part_stored,
+                                                  .stored = on_batch_stored,
                                                   .close = part_close};

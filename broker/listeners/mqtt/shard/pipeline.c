@@ -36,7 +36,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
 static void request_free(struct request *request) {
     if (request->tag) request->conn->acknowledgements--;
     if (request->is_publishing) mqtt_publish_abandon(&request->publish);
-    if (request->question) mqtt_room_question_cancel(request->question);
+    if (request->question) mqtt_capacity_query_cancel(request->question);
     if (request->subscribing) mqtt_subscribing_free(request->subscribing);
     rt_list_remove(&request->link);
     mqtt_usage_remove(&request->conn->served->requests, sizeof(*request) + request->message_size);
@@ -45,38 +45,39 @@ static void request_free(struct request *request) {
 
 // PUBLISH AND PUBREL
 
-static void published(struct mqtt_publish *publish, uint8_t code) {
+static void on_published(struct mqtt_publish *publish, uint8_t code) {
     struct request *request = rt_container_of(publish, struct request, publish);
     struct mqtt_attachment *conn = request->conn;
     request->is_publishing = false;
     request->code = code;
     // The device may use the id of a refused message again, so its removal is stored first.
-    if (code) request->mark = mqtt_shard_mark(conn->engine->shard);
+    if (code) request->mark = mqtt_shard_current_batch(conn->engine->shard);
     conn->publishes--;
     mqtt_attachment_wake(conn);
 }
 
 // `code` may be that of another message. This request's message was refused only if its id is gone.
-static void first_copy_published(struct mqtt_publish *publish, uint8_t code) {
+static void on_first_copy_published(struct mqtt_publish *publish, uint8_t code) {
     const struct request *request = rt_container_of(publish, struct request, publish);
     bool is_stored = mqtt_session_has_received(request->conn->session, request->packet_id);
-    published(publish, is_stored ? PROTO_MQTT_SUCCESS : code);
+    on_published(publish, is_stored ? PROTO_MQTT_SUCCESS : code);
 }
 
 static void publish_exactly_once(struct request *request, const struct mqtt_message *message) {
     struct mqtt_attachment *conn = request->conn;
     struct mqtt_publisher *publisher = conn->served->publisher;
     if (mqtt_session_has_received(conn->session, request->packet_id)) {
-        request->is_publishing = mqtt_publish_await_intents(
-            publisher, mqtt_session_client(conn->session), &request->publish, first_copy_published);
+        request->is_publishing =
+            mqtt_publish_await_intents(publisher, mqtt_session_client(conn->session),
+                                       &request->publish, on_first_copy_published);
     } else {
-        request->code =
-            mqtt_publish_once(publisher, message, request->packet_id, &request->publish, published);
+        request->code = mqtt_publish_once(publisher, message, request->packet_id, &request->publish,
+                                          on_published);
         request->is_publishing = !request->code;
         if (request->is_publishing)
             mqtt_record_add_id(&conn->engine->sessions, conn->session, request->packet_id);
     }
-    request->mark = mqtt_shard_mark(conn->engine->shard);
+    request->mark = mqtt_shard_current_batch(conn->engine->shard);
 }
 
 // MQTT 3 cannot refuse a message. Its device would repeat a denied one for ever, so that one is
@@ -114,15 +115,15 @@ static void publish_start(struct request *request, const struct mqtt_message *me
         publish_exactly_once(request, message);
     } else {
         request->code =
-            mqtt_publish_start(conn->served->publisher, message, &request->publish, published);
+            mqtt_publish_start(conn->served->publisher, message, &request->publish, on_published);
         request->is_publishing = !request->code;
     }
     conn->publishes += request->is_publishing;
 }
 
-static bool publisher_has_room(struct mqtt_attachment *conn) {
+static bool publisher_has_capacity(struct mqtt_attachment *conn) {
     if (!mqtt_publisher_is_full(conn->served->publisher)) return true;
-    mqtt_attachment_await_space(conn);
+    mqtt_attachment_await_namespace(conn);
     return false;
 }
 
@@ -144,7 +145,7 @@ static bool use_retained_allowance(const struct mqtt_attachment *conn,
            !may_reach_shards(conn->served->watch.rules, message->topic);
 }
 
-static void room_answered(void *context, bool has_room) {
+static void on_capacity_answer(void *context, bool has_room) {
     struct request *request = context;
     request->question = NULL;
     request->has_asked = true;
@@ -155,7 +156,7 @@ static void room_answered(void *context, bool has_room) {
 static bool publish_start_held(struct request *request) {
     struct mqtt_attachment *conn = request->conn;
     if (request->code) return true;
-    if (request->question || !publisher_has_room(conn)) return false;
+    if (request->question || !publisher_has_capacity(conn)) return false;
     struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
     struct mqtt_message message;
     mqtt_message_read(&r, &message);
@@ -166,8 +167,8 @@ static bool publish_start_held(struct request *request) {
         // them.
         if (!conn->publishes)
             request->question =
-                mqtt_retained_ask_room(conn->engine->shard, conn->session->space->name,
-                                       message.topic, room_answered, request);
+                mqtt_retained_query_capacity(conn->engine->shard, conn->session->space->name,
+                                             message.topic, on_capacity_answer, request);
         return false;
     }
     publish_start(request, &message);
@@ -180,7 +181,7 @@ static void release_start(struct request *request) {
         mqtt_record_remove_id(&conn->engine->sessions, conn->session, request->packet_id);
     else
         request->code = PROTO_MQTT_ID_NOT_FOUND;
-    request->mark = mqtt_shard_mark(conn->engine->shard);
+    request->mark = mqtt_shard_current_batch(conn->engine->shard);
 }
 
 // STARTING
@@ -188,7 +189,7 @@ static void release_start(struct request *request) {
 static bool may_start(struct mqtt_attachment *conn) {
     if (conn->engine->server->config->authorizes && !mqtt_space_has_rules(conn->served))
         return false;  // the attachment waits for them
-    return !conn->awaits_intents && !mqtt_attachment_awaits_room(conn);
+    return !conn->awaits_intents && !mqtt_attachment_awaits_log_capacity(conn);
 }
 
 // Returns false if the request is still held.
@@ -197,7 +198,7 @@ static bool request_start(struct request *request) {
     if (request->type == MQTT_REQUEST_RELEASE) release_start(request);
     if (request->subscribing) {
         if (!mqtt_subscribing_advance(request->subscribing)) return false;
-        request->mark = mqtt_shard_mark(request->conn->engine->shard);
+        request->mark = mqtt_shard_current_batch(request->conn->engine->shard);
     }
     rt_list_remove(&request->link);
     rt_list_push_back(&request->conn->started, &request->link);
@@ -238,7 +239,7 @@ static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request 
     conn->served->traffic.received++;
     conn->served->traffic.received_bytes += event->message.payload.size;
     const bool is_next =
-        rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn);
+        rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_capacity(conn);
     const uint8_t refusal =
         is_next ? permission_refusal(conn, &event->message, event->packet_id) : 0;
     if (is_next && (refusal || use_retained_allowance(conn, &event->message, event->packet_id))) {
@@ -265,8 +266,8 @@ static void add_acknowledgement(struct mqtt_attachment *conn, const struct mqtt_
     if (request->tag) conn->acknowledgements++;
     request->needs_release =
         event->type == MQTT_REQUEST_RECEIVED && !proto_mqtt_code_is_failure(event->code);
-    request->mark = mqtt_shard_mark(conn->engine->shard);
-    mqtt_delivering_begin(conn);
+    request->mark = mqtt_shard_current_batch(conn->engine->shard);
+    mqtt_delivering_assign_ids(conn);
     rt_list_push_back(rt_list_is_empty(&conn->held) ? &conn->started : &conn->held, &request->link);
 }
 
@@ -326,7 +327,7 @@ void mqtt_pipeline_answer(struct mqtt_attachment *conn) {
     uint64_t unconfirmed = 0;
     rt_list_each_safe (node, &conn->started) {
         struct request *request = rt_container_of(node, struct request, link);
-        if (request->is_publishing || mqtt_attachment_awaits_mark(conn, request->mark)) break;
+        if (request->is_publishing || mqtt_attachment_awaits_batch(conn, request->mark)) break;
         // What was routed before an UNSUBSCRIBE precedes its answer, as far as the window allows.
         if (request->type == MQTT_REQUEST_UNSUBSCRIBE) mqtt_delivering_send(conn);
         unconfirmed = request_answer(request) ? 0 : request->number;
@@ -337,7 +338,7 @@ void mqtt_pipeline_answer(struct mqtt_attachment *conn) {
 
 // OPENING AND CLOSING
 
-static void intents_ended(struct mqtt_publish *publish, uint8_t code) {
+static void on_intents_ended(struct mqtt_publish *publish, uint8_t code) {
     struct mqtt_attachment *conn = rt_container_of(publish, struct mqtt_attachment, intents);
     (void)code;  // a refused message is refused again when the device repeats it
     conn->awaits_intents = false;
@@ -345,8 +346,9 @@ static void intents_ended(struct mqtt_publish *publish, uint8_t code) {
 }
 
 void mqtt_pipeline_open(struct mqtt_attachment *conn) {
-    conn->awaits_intents = mqtt_publish_await_intents(
-        conn->served->publisher, mqtt_session_client(conn->session), &conn->intents, intents_ended);
+    conn->awaits_intents =
+        mqtt_publish_await_intents(conn->served->publisher, mqtt_session_client(conn->session),
+                                   &conn->intents, on_intents_ended);
 }
 
 void mqtt_pipeline_close(struct mqtt_attachment *conn) {

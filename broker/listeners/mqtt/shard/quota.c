@@ -5,14 +5,14 @@
 
 // Returns the session to end, or NULL if none has to. It picks the longest inbox, which frees the
 // most memory.
-static struct mqtt_session *victim_find(const struct mqtt_served_space *served) {
+static struct mqtt_session *evictable_find(const struct mqtt_served_space *served) {
     const struct mqtt_engine *engine = served->engine;
     struct mqtt_session *found = NULL;
     for (uint32_t slot = 0; slot < engine->sessions.slot_count; slot++) {
         struct mqtt_session *session = engine->sessions.slots[slot];
         if (session && session->space == served->space &&
             (!found || session->inbox.count > found->inbox.count) &&
-            mqtt_delivering_is_full(engine, session) && mqtt_delivering_lacks_room(session) &&
+            mqtt_delivering_is_full(engine, session) && mqtt_delivering_lacks_capacity(session) &&
             !mqtt_will_awaits_rules(session))
             found = session;
     }
@@ -37,7 +37,7 @@ static void quota_check(struct rt_timer *timer) {
     if (!mqtt_space_has_rules(served)) return;
     mqtt_space_charge(served);
     if (!served->inboxes_are_full && !served->has_exceeded_quota) return;
-    struct mqtt_session *session = victim_find(served);
+    struct mqtt_session *session = evictable_find(served);
     served->has_exceeded_quota = session != NULL;
     if (!session) return;
     rt_timer_after(timer, 0);

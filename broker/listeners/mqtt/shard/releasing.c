@@ -28,7 +28,7 @@ static uint32_t distance_of(const struct mqtt_session *session, uint16_t id) {
 }
 
 // A device that has no use for QoS 2 may not understand PUBREL.
-static void ids_doubt(struct mqtt_engine *engine, struct mqtt_session *session) {
+static void ids_mark_doubtful(struct mqtt_engine *engine, struct mqtt_session *session) {
     const uint16_t first = uses_qos_2(session) ? mqtt_inbox_first_id(&session->inbox) : 0;
     mqtt_record_doubtful_ids(&engine->sessions, session,
                              (struct mqtt_doubtful_ids){first, MQTT_INBOX_ID_MAX});
@@ -39,7 +39,7 @@ static void ids_doubt(struct mqtt_engine *engine, struct mqtt_session *session) 
 // would be dropped as a duplicate. A session without expiry goes on if its front has survived.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
     mqtt_record_remove_all_ids(&engine->sessions, session);
-    ids_doubt(engine, session);
+    ids_mark_doubtful(engine, session);
 }
 
 static void release_send(struct mqtt_attachment *conn, uint32_t distance) {
@@ -82,6 +82,6 @@ void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
     for (uint32_t i = conn->sent; i < session->inbox.begun; i++) {
         struct mqtt_inbox_item *item = mqtt_inbox_at(&session->inbox, i);
         if (distance_of(session, item->packet_id) + passed >= MQTT_INBOX_ID_MAX)
-            item->mark = (uint32_t)mqtt_shard_mark(conn->engine->shard);
+            item->mark = (uint32_t)mqtt_shard_current_batch(conn->engine->shard);
     }
 }

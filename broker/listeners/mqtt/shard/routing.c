@@ -49,8 +49,8 @@ static void recipients_clear(struct mqtt_routing *routing, const struct mqtt_mes
 }
 
 // The session's hint is never reset: it is valid if the recipient at that index points back.
-static struct mqtt_recipient *recipient_of(struct mqtt_routing *routing,
-                                           struct mqtt_session *session) {
+static struct mqtt_recipient *recipient_ensure(struct mqtt_routing *routing,
+                                               struct mqtt_session *session) {
     uint32_t hint = session->recipient;
     if (hint < routing->count && routing->recipients[hint].session == session)
         return &routing->recipients[hint];
@@ -72,7 +72,7 @@ static void recipients_add(struct mqtt_routing *routing,
     if (options & PROTO_MQTT_OPTION_NO_LOCAL &&
         rt_bytes_equal(message->client, mqtt_session_client(session)))
         return;
-    struct mqtt_recipient *recipient = recipient_of(routing, session);
+    struct mqtt_recipient *recipient = recipient_ensure(routing, session);
     uint64_t qos = mqtt_lesser(message->qos, options & PROTO_MQTT_OPTION_QOS);
     recipient->qos = (uint8_t)mqtt_greater(recipient->qos, qos);
     if (options & PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED) recipient->retain = message->retain;
@@ -138,14 +138,14 @@ static void recipients_serve(struct mqtt_routing *routing, struct mqtt_payload *
         if (engine->settings->drops_when_full)
             mqtt_delivering_trim(engine, session);
         else
-            mqtt_delivering_watch(engine, session);
-        if (session->attachment) mqtt_delivering_begin(session->attachment);
+            mqtt_delivering_watch_quota(engine, session);
+        if (session->attachment) mqtt_delivering_assign_ids(session->attachment);
     }
 }
 
 // BROADCASTS
 
-static void filter_note(struct mqtt_filter_member *first, void *filters) {
+static void filter_collect(struct mqtt_filter_member *first, void *filters) {
     uintptr_t address = (uintptr_t)first->filter;
     rt_buf_append(filters, RT_BYTES(&address, sizeof(address)));
 }
@@ -160,7 +160,7 @@ static uint32_t broadcast_match(struct mqtt_routing *routing) {
     const struct mqtt_sessions *sessions = &routing->engine->sessions;
     struct rt_buf *filters = &routing->filters;
     rt_buf_clear(filters);
-    mqtt_filters_match(&sessions->broadcast.space->filters, routing->message->topic, filter_note,
+    mqtt_filters_match(&sessions->broadcast.space->filters, routing->message->topic, filter_collect,
                        filters);
     size_t count = filters->size / sizeof(uintptr_t);
     if (!count) return sessions->slot_count;
@@ -180,18 +180,19 @@ static uint32_t broadcast_match(struct mqtt_routing *routing) {
     return slot;
 }
 
-static void broadcast_step(struct mqtt_routing *routing);
+static void broadcast_continue(struct mqtt_routing *routing);
 
-static void broadcast_loaded(struct mqtt_payload_load *load) {
-    broadcast_step(rt_container_of(load, struct mqtt_routing, load));
+static void on_broadcast_loaded(struct mqtt_payload_load *load) {
+    broadcast_continue(rt_container_of(load, struct mqtt_routing, load));
 }
 
-static void broadcast_step(struct mqtt_routing *routing) {
+static void broadcast_continue(struct mqtt_routing *routing) {
     struct mqtt_engine *engine = routing->engine;
     struct mqtt_broadcast broadcast = engine->sessions.broadcast;
     struct mqtt_message message;
     if (!mqtt_payload_peek(engine->shard, broadcast.payload, &message)) {
-        mqtt_payloads_load(engine->shard, &routing->load, &broadcast.payload, 1, broadcast_loaded);
+        mqtt_payloads_load(engine->shard, &routing->load, &broadcast.payload, 1,
+                           on_broadcast_loaded);
         return;
     }
     recipients_clear(routing, &message);
@@ -207,25 +208,25 @@ static void broadcast_step(struct mqtt_routing *routing) {
     rt_timer_after(&routing->step, 0);
 }
 
-static void log_has_room(struct mqtt_waiter *waiter) {
+static void on_log_capacity(struct mqtt_waiter *waiter) {
     rt_timer_after(&rt_container_of(waiter, struct mqtt_routing, room)->step, 0);
 }
 
-static void turn_came(struct rt_account_wait *turn) {
-    broadcast_step(rt_container_of(turn, struct mqtt_routing, turn));
+static void on_turn(struct rt_account_wait *turn) {
+    broadcast_continue(rt_container_of(turn, struct mqtt_routing, turn));
 }
 
-static void step_fire(struct rt_timer *timer) {
+static void broadcast_fire(struct rt_timer *timer) {
     struct mqtt_routing *routing = rt_container_of(timer, struct mqtt_routing, step);
     struct mqtt_shard *shard = routing->engine->shard;
     const struct mqtt_broadcast *broadcast = &routing->engine->sessions.broadcast;
     if (!broadcast->payload)
         mqtt_feed_resume(shard);
-    else if (mqtt_shard_is_pressed(shard))
-        mqtt_shard_wait(shard, &routing->room, log_has_room);
+    else if (mqtt_shard_is_backlogged(shard))
+        mqtt_shard_wait_stored(shard, &routing->room, on_log_capacity);
     else
         rt_account_await_turn(broadcast->space->served->sessions.account, shard->loop,
-                              &routing->turn, turn_came);
+                              &routing->turn, on_turn);
 }
 
 // A shard stores one broadcast at a time. Namespaces that are too small to need a broadcast go on
@@ -255,15 +256,15 @@ static void broadcast_begin(struct mqtt_routing *routing, struct mqtt_space *spa
 
 // OFFERS
 
-static void filter_matched(struct mqtt_filter_member *member, void *context) {
+static void on_filter_matched(struct mqtt_filter_member *member, void *context) {
     struct mqtt_routing *routing = context;
     for (; member && ++routing->matches <= routing->matches_max; member = member->next)
         recipients_add(routing, rt_container_of(member, struct mqtt_subscription, member));
 }
 
-static void message_offered(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
+static void on_message_offered(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     struct mqtt_engine *engine = mqtt_engine_of(shard);
-    if (!*offer->cache) *offer->cache = mqtt_sessions_space(&engine->sessions, offer->space);
+    if (!*offer->cache) *offer->cache = mqtt_sessions_ensure_space(&engine->sessions, offer->space);
     struct mqtt_space *space = *offer->cache;
     if (!space->filters.member_count || (offer->is_catching_up && !offer->message->qos)) return;
 
@@ -273,7 +274,7 @@ static void message_offered(struct mqtt_shard *shard, const struct mqtt_offer *o
     routing->matches_max =
         mqtt_greater(routing->step_size, engine->sessions.count / BROADCAST_DENSITY);
     *offer->work +=
-        mqtt_filters_match(&space->filters, offer->message->topic, filter_matched, routing);
+        mqtt_filters_match(&space->filters, offer->message->topic, on_filter_matched, routing);
     *offer->work += MATCH_WORK * routing->matches;
     if (routing->matches > routing->matches_max)
         broadcast_begin(routing, space);
@@ -288,7 +289,7 @@ void mqtt_routing_announce(const struct mqtt_served_space *served,
     recipients_clear(routing, message);
     routing->skips_qos0 = false;
     routing->matches_max = SIZE_MAX;
-    mqtt_filters_match(&served->space->filters, message->topic, filter_matched, routing);
+    mqtt_filters_match(&served->space->filters, message->topic, on_filter_matched, routing);
     recipients_serve(routing, NULL);
     routing->message = NULL;
 }
@@ -300,8 +301,8 @@ void mqtt_routing_start(struct mqtt_engine *engine) {
     routing->engine = engine;
     routing->step_size = has_tiny_steps ? 1 : STEP_SUBSCRIPTIONS;
     routing->broadcast_skips_qos0 = true;  // the former owner may have got further in a broadcast
-    rt_timer_init(&routing->step, engine->shard->loop, step_fire, "mqtt.route");
-    mqtt_feed_set_receiver(engine->shard, MQTT_FEED_SESSIONS, message_offered);
+    rt_timer_init(&routing->step, engine->shard->loop, broadcast_fire, "mqtt.route");
+    mqtt_feed_set_receiver(engine->shard, MQTT_FEED_SESSIONS, on_message_offered);
     if (engine->sessions.broadcast.payload) feed_pause(routing);
 }
 

@@ -41,7 +41,7 @@ static void message_queue(struct mqtt_attachment *conn,
 // attachment is woken later.
 static bool has_memory(struct mqtt_attachment *conn, size_t wanted_bytes) {
     const struct mqtt_served_space *served = conn->served;
-    if (mqtt_attachment_awaits_room(conn)) return false;
+    if (mqtt_attachment_awaits_log_capacity(conn)) return false;
     if (!mqtt_transients_lack_memory(served) &&
         wanted_bytes <= mqtt_reserve_bytes(&served->transients, conn->engine->shard->count))
         return true;
@@ -50,7 +50,8 @@ static bool has_memory(struct mqtt_attachment *conn, size_t wanted_bytes) {
 }
 
 // A page for which there is no memory is fetched again.
-static void page_fetched(struct mqtt_retained_fetch *fetch, const struct mqtt_retained_page *page) {
+static void on_page_fetched(struct mqtt_retained_fetch *fetch,
+                            const struct mqtt_retained_page *page) {
     struct mqtt_attachment *conn = rt_container_of(fetch, struct mqtt_scanning, fetch)->conn;
     struct mqtt_engine *engine = conn->engine;
     const struct mqtt_subscription *subscription = conn->session->scans->subscription;
@@ -61,7 +62,7 @@ static void page_fetched(struct mqtt_retained_fetch *fetch, const struct mqtt_re
     for (size_t i = 0; i < page->count; i++) message_queue(conn, subscription, &page->messages[i]);
     mqtt_record_scan(&engine->sessions, conn->session,
                      mqtt_subscription_filter(subscription, &engine->text), page->cursor);
-    mqtt_delivering_begin(conn);
+    mqtt_delivering_assign_ids(conn);
     mqtt_scanning_cancel(conn);
     mqtt_attachment_wake(conn);
 }
@@ -71,7 +72,7 @@ static uint32_t page_count(const struct mqtt_settings *settings) {
     return (uint32_t)mqtt_greater(1, mqtt_lesser(share, PAGE_COUNT_MAX));
 }
 
-static bool has_room(const struct mqtt_attachment *conn) {
+static bool has_capacity(const struct mqtt_attachment *conn) {
     const struct mqtt_settings *settings = conn->engine->settings;
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     return inbox->count - conn->sent < page_count(settings) &&
@@ -82,7 +83,7 @@ static bool has_room(const struct mqtt_attachment *conn) {
 void mqtt_scanning_advance(struct mqtt_attachment *conn) {
     struct mqtt_engine *engine = conn->engine;
     const struct mqtt_scan *scan = conn->session->scans;
-    if (!scan || conn->scanning || !has_room(conn)) return;
+    if (!scan || conn->scanning || !has_capacity(conn)) return;
     if (scan->subscription->options & PROTO_MQTT_OPTION_QOS && !mqtt_storage_admits_copies(conn))
         return;
     if (!has_memory(conn, conn->served->fetch_count * conn->served->page_bytes)) return;
@@ -94,7 +95,7 @@ void mqtt_scanning_advance(struct mqtt_attachment *conn) {
         .filter = mqtt_subscription_filter(scan->subscription, &engine->text),
         .cursor = RT_BYTES(scan->cursor, scan->cursor_size),
         .count_max = page_count(engine->settings),
-        .done = page_fetched};
+        .done = on_page_fetched};
     mqtt_retained_fetch_start(engine->shard, &conn->scanning->fetch);
 }
 

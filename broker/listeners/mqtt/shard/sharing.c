@@ -34,7 +34,7 @@ struct mqtt_sharing {
 
 // MEMBERSHIPS
 
-static void messages_arrived(void *context) {
+static void on_messages_arrived(void *context) {
     struct membership *membership = context;
     if (!rt_list_is_linked(&membership->ready_link))
         rt_list_push_back(&membership->conn->sharing->ready, &membership->ready_link);
@@ -55,7 +55,7 @@ void mqtt_sharing_join(struct mqtt_attachment *conn, const struct mqtt_subscript
     membership->conn = conn;
     membership->subscription = subscription;
     membership->member =
-        mqtt_member_open(subscription->group, conn->window, messages_arrived, membership);
+        mqtt_member_open(subscription->group, conn->window, on_messages_arrived, membership);
     rt_list_push_back(&conn->sharing->memberships, &membership->link);
     rt_list_push_back(&conn->sharing->ready, &membership->ready_link);
 }
@@ -134,24 +134,24 @@ static void loan_send(const struct membership *membership, struct mqtt_loan *loa
         .identifier_count = subscription->identifier != 0};
     if (delivery.qos) flight_add(membership->conn, loan, &delivery);
     mqtt_attachment_deliver(membership->conn, 0, &delivery);
-    if (!delivery.qos) mqtt_loan_settle(loan);
+    if (!delivery.qos) mqtt_loan_acknowledge(loan);
 }
 
 // The inbox's items get their slots in the window first, since they cannot go to another device.
-static bool has_room(struct mqtt_attachment *conn) {
+static bool has_capacity(struct mqtt_attachment *conn) {
     return conn->session->inbox.count + conn->loans < mqtt_attachment_window(conn) &&
-           mqtt_attachment_can_take(conn);
+           mqtt_attachment_can_receive(conn);
 }
 
 void mqtt_sharing_send(struct mqtt_attachment *conn) {
     if (!conn->sharing || !mqtt_attachment_may_send(conn)) return;
     struct rt_list *ready = &conn->sharing->ready;
     for (unsigned takes = 0; takes < TAKES_MAX; takes++) {
-        if (rt_list_is_empty(ready) || conn->awaits_rules || !has_room(conn)) return;
+        if (rt_list_is_empty(ready) || conn->awaits_rules || !has_capacity(conn)) return;
         struct membership *membership =
             rt_container_of(rt_list_pop_front(ready), struct membership, ready_link);
         struct mqtt_message message;
-        struct mqtt_loan *loan = mqtt_member_take(membership->member, &message);
+        struct mqtt_loan *loan = mqtt_member_next_message(membership->member, &message);
         if (!loan) continue;
         rt_list_push_back(ready, &membership->ready_link);
         if (mqtt_session_may_receive(conn->session, &message) && !conn->awaits_rules)
@@ -168,7 +168,7 @@ void mqtt_sharing_acknowledge(struct mqtt_attachment *conn, const struct mqtt_re
     struct flight *flight = flight_at(conn->sharing, request->packet_id);
     if (!flight->loan || flight->tag != request->tag) return;
     if (is_discard) mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
-    mqtt_loan_settle(flight->loan);
+    mqtt_loan_acknowledge(flight->loan);
     flight->loan = NULL;
     conn->loans--;
     conn->awaited_s = mqtt_attachment_now_s(conn);

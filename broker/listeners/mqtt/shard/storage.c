@@ -17,24 +17,25 @@ bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt
     if (!rt_quota_is_reached(account, RT_QUOTA_STORED_BYTES)) return true;
     if (rt_quota_is_reached_twice(account, RT_QUOTA_STORED_BYTES)) return false;
     return (message->retain && !message->payload.size) ||
-           (message->qos && mqtt_attachment_spare_publish(conn, is_spared));
+           (message->qos && mqtt_attachment_exempt_publish(conn, is_spared));
 }
 
 bool mqtt_storage_admits_copies(struct mqtt_attachment *conn) {
     struct mqtt_served_space *served = conn->served;
     if (!rt_quota_is_reached_twice(served->inboxes.account, RT_QUOTA_STORED_BYTES)) return true;
-    mqtt_attachment_await_space(conn);
+    mqtt_attachment_await_namespace(conn);
     if (!rt_timer_is_armed(&served->storage_timer))
         rt_timer_after(&served->storage_timer, ROOM_CHECK_MS * RT_NS_PER_MS);
     return false;
 }
 
-static void room_check(struct rt_timer *timer) {
+static void capacity_check_fire(struct rt_timer *timer) {
     mqtt_space_wake(rt_container_of(timer, struct mqtt_served_space, storage_timer));
 }
 
 void mqtt_space_storage_open(struct mqtt_served_space *served) {
-    rt_timer_init(&served->storage_timer, served->engine->shard->loop, room_check, "mqtt.storage");
+    rt_timer_init(&served->storage_timer, served->engine->shard->loop, capacity_check_fire,
+                  "mqtt.storage");
 }
 
 void mqtt_space_storage_close(struct mqtt_served_space *served) {

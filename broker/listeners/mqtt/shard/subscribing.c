@@ -46,8 +46,8 @@ struct mqtt_subscribing {
     struct rt_timer timeout;
 };
 
-static bool has_room_for(const struct mqtt_attachment *conn, struct rt_bytes filter,
-                         size_t promised) {
+static bool has_capacity_for(const struct mqtt_attachment *conn, struct rt_bytes filter,
+                             size_t promised) {
     const struct mqtt_session *session = conn->session;
     return session->subscription_count + promised < (size_t)conn->engine->settings->filters_max &&
            session->filter_bytes + filter.size <= FILTER_BYTES_MAX &&
@@ -76,7 +76,7 @@ static bool check_permissions(struct mqtt_subscribing *op) {
     return true;
 }
 
-static void barrier_passed(struct mqtt_feed_wait *wait) {
+static void on_barrier_passed(struct mqtt_feed_wait *wait) {
     struct mqtt_subscribing *op = rt_container_of(wait, struct mqtt_subscribing, barrier);
     op->is_waiting = false;
     mqtt_attachment_wake(op->conn);
@@ -92,11 +92,11 @@ static bool start_barrier(struct mqtt_subscribing *op) {
     }
     op->is_waiting = count != 0;
     if (count)
-        mqtt_feed_barrier(op->conn->served->feed, filters, count, &op->barrier, barrier_passed);
+        mqtt_feed_barrier(op->conn->served->feed, filters, count, &op->barrier, on_barrier_passed);
     return true;
 }
 
-static void group_ready(struct mqtt_group_wait *wait, uint8_t code) {
+static void on_group_ready(struct mqtt_group_wait *wait, uint8_t code) {
     struct mqtt_subscribing *op = rt_container_of(wait, struct mqtt_subscribing, group_wait);
     op->codes[op->next_group++] = code;
     op->is_waiting = false;
@@ -109,7 +109,7 @@ static bool await_groups(struct mqtt_subscribing *op) {
         struct change *change = &op->changes[op->next_group];
         if (op->codes[op->next_group] || !mqtt_filter_is_shared(change->filter)) continue;
         if (mqtt_session_find_subscription(session, change->filter)) continue;
-        if (!has_room_for(op->conn, change->filter, op->group_count)) {
+        if (!has_capacity_for(op->conn, change->filter, op->group_count)) {
             op->codes[op->next_group] = PROTO_MQTT_QUOTA_EXCEEDED;
             continue;
         }
@@ -117,7 +117,7 @@ static bool await_groups(struct mqtt_subscribing *op) {
             mqtt_group_hold(op->conn->engine->shard, session->space->name, change->filter);
         op->group_count++;
         op->is_waiting = true;
-        mqtt_group_await(change->group, &op->group_wait, group_ready);
+        mqtt_group_await(change->group, &op->group_wait, on_group_ready);
         return false;
     }
     return true;
@@ -148,7 +148,7 @@ static uint8_t subscribe(const struct mqtt_subscribing *op, const struct change 
     struct mqtt_session *session = op->conn->session;
     bool is_new = !mqtt_session_find_subscription(session, change->filter);
     bool is_shared = mqtt_filter_is_shared(change->filter);
-    if (is_new && !has_room_for(op->conn, change->filter, 0)) return PROTO_MQTT_QUOTA_EXCEEDED;
+    if (is_new && !has_capacity_for(op->conn, change->filter, 0)) return PROTO_MQTT_QUOTA_EXCEEDED;
     // A shared subscription gets at most QoS 1: a group stores its acknowledgements late, so it
     // cannot deliver exactly once.
     uint8_t qos = (uint8_t)mqtt_lesser(change->options & PROTO_MQTT_OPTION_QOS, is_shared ? 1 : 2);
@@ -157,7 +157,7 @@ static uint8_t subscribe(const struct mqtt_subscribing *op, const struct change 
     if (is_shared && is_new) mqtt_sharing_join(op->conn, session->subscriptions);
     if (mqtt_filter_is_of_sys(change->filter)) mqtt_sys_want(op->conn->served);
     if (is_shared || !wants_retained(change, is_new)) return qos;
-    if (mqtt_filter_is_of_sys(change->filter)) mqtt_sys_greet(op->conn, change->filter);
+    if (mqtt_filter_is_of_sys(change->filter)) mqtt_sys_send_current(op->conn, change->filter);
     scan_begin(op->conn, change->filter);
     return qos;
 }
@@ -173,7 +173,7 @@ static uint8_t unsubscribe(struct mqtt_attachment *conn, struct rt_bytes filter)
 static bool store_changes(struct mqtt_subscribing *op) {
     struct mqtt_attachment *conn = op->conn;
     if (conn->engine->sessions.broadcast.space == conn->session->space) {
-        mqtt_attachment_await_space(conn);  // that message is older than the change
+        mqtt_attachment_await_namespace(conn);  // that message is older than the change
         return false;
     }
     mqtt_scanning_cancel(conn);  // its scan may begin again or end
@@ -197,7 +197,7 @@ static bool store_changes(struct mqtt_subscribing *op) {
     return true;
 }
 
-static void timed_out(struct rt_timer *timer) {
+static void on_timeout(struct rt_timer *timer) {
     mqtt_attachment_wake(rt_container_of(timer, struct mqtt_subscribing, timeout)->conn);
 }
 
@@ -224,7 +224,7 @@ struct mqtt_subscribing *mqtt_subscribing_new(struct mqtt_attachment *conn,
         op->bytes += MQTT_FILTER_REQUEST_BYTES + request->filters[i].filter.size;
     }
     mqtt_usage_add(&conn->served->requests, op->bytes);
-    rt_timer_init(&op->timeout, conn->engine->shard->loop, timed_out, "mqtt.subscribe");
+    rt_timer_init(&op->timeout, conn->engine->shard->loop, on_timeout, "mqtt.subscribe");
     return op;
 }
 

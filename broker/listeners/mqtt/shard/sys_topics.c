@@ -125,7 +125,7 @@ static struct mqtt_message message_of(const struct mqtt_sys *sys, const struct t
                                  .retain = true};
 }
 
-void mqtt_sys_greet(struct mqtt_attachment *conn, struct rt_bytes filter) {
+void mqtt_sys_send_current(struct mqtt_attachment *conn, struct rt_bytes filter) {
     const struct mqtt_sys *sys = conn->served->sys;
     const struct mqtt_recipient recipient = {
         .session = conn->session,
@@ -201,7 +201,7 @@ static void on_round_done(struct broker_fan_out *round) {
     rt_timer_after(&sys->timer, ROUND_MS * RT_NS_PER_MS);
 }
 
-static void subscriber_note(struct mqtt_filter_member *member, void *context) {
+static void subscriber_detect(struct mqtt_filter_member *member, void *context) {
     struct mqtt_sys *sys = context;
     for (; member && !sys->is_wanted; member = member->next)
         sys->is_wanted =
@@ -212,7 +212,7 @@ static void round_begin(struct rt_timer *timer) {
     struct mqtt_sys *sys = rt_container_of(timer, struct mqtt_sys, timer);
     struct mqtt_served_space *served = sys->served;
     for (size_t i = 0; i < TOPICS && !sys->is_wanted; i++)
-        mqtt_filters_match(&served->space->filters, rt_bytes_of(topics[i].name), subscriber_note,
+        mqtt_filters_match(&served->space->filters, rt_bytes_of(topics[i].name), subscriber_detect,
                            sys);
     if (!sys->is_wanted) return mqtt_sys_close(served);
     sys->is_wanted = sys->lacks_answer = false;
@@ -243,7 +243,7 @@ void mqtt_sys_want(struct mqtt_served_space *served) {
 bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn) {
     mqtt_sys_want(conn->served);
     if (!rt_timer_is_armed(&conn->served->sys->timeout)) return false;
-    mqtt_attachment_await_space(conn);
+    mqtt_attachment_await_namespace(conn);
     return true;
 }
 

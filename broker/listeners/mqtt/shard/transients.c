@@ -99,7 +99,8 @@ void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipien
     struct mqtt_attachment *conn = recipient->session->attachment;
     bool is_next = !conn->transient_bytes && conn->sent == conn->session->inbox.count;
     if (is_next && mqtt_attachment_may_send(conn) &&
-        !mqtt_attachment_awaits_mark(conn, conn->sweep_mark) && mqtt_attachment_can_take(conn)) {
+        !mqtt_attachment_awaits_batch(conn, conn->sweep_mark) &&
+        mqtt_attachment_can_receive(conn)) {
         struct mqtt_delivery delivery = {.message = fanout->message,
                                          .retain = recipient->retain,
                                          .identifiers = recipient->identifiers.values,
@@ -135,14 +136,14 @@ bool mqtt_transients_send(struct mqtt_attachment *conn) {
     rt_list_each_safe (node, &conn->transients) {
         struct transient *transient = rt_container_of(node, struct transient, link);
         if ((int32_t)(transient->turn - conn->passed) > 0) break;
-        if (transient->mark && mqtt_attachment_awaits_mark(conn, transient->mark)) return false;
-        if (!mqtt_attachment_can_take(conn) || !transient_send(conn, transient)) return false;
+        if (transient->mark && mqtt_attachment_awaits_batch(conn, transient->mark)) return false;
+        if (!mqtt_attachment_can_receive(conn) || !transient_send(conn, transient)) return false;
         transient_free(conn, transient);
     }
     return true;
 }
 
-void mqtt_transients_keep_turns(struct mqtt_attachment *conn, uint32_t index) {
+void mqtt_transients_keep_order(struct mqtt_attachment *conn, uint32_t index) {
     const uint32_t turn = conn->passed + (index - conn->sent);
     rt_list_each (node, &conn->transients) {
         struct transient *transient = rt_container_of(node, struct transient, link);
@@ -158,7 +159,8 @@ void mqtt_transients_hold(struct mqtt_attachment *conn, uint32_t index) {
     rt_list_each (node, &conn->transients) {
         struct transient *transient = rt_container_of(node, struct transient, link);
         if ((int32_t)(transient->turn - turn) > 0) break;
-        if (transient->turn == turn) transient->mark = mqtt_shard_mark(conn->engine->shard);
+        if (transient->turn == turn)
+            transient->mark = mqtt_shard_current_batch(conn->engine->shard);
     }
 }
 

@@ -16,7 +16,7 @@ enum {
 // The shortest interval at which a shard is told that the client lives.
 #define HEARD_NS (RT_NS_PER_S / 4)
 
-static rt_err measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
+static rt_err frame_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
     struct rt_reader r = rt_reader_over(have);
     (void)stream;
     uint32_t behind = rt_read_be32(&r);
@@ -67,7 +67,7 @@ static void client_refuse(struct front_client *client, const char *why) {
 // client sends other commands instead, or reads the output before the PING, the shard gets an empty
 // frame. A client that is not read cannot answer, so the gateway answers for it.
 
-static void empty_send(struct rt_conn *to, enum proto_pulsar_type type) {
+static void empty_command_send(struct rt_conn *to, enum proto_pulsar_type type) {
     uint8_t frame[PING_SIZE_MAX];
     struct rt_writer w = rt_writer_over(frame, sizeof(frame));
     proto_pulsar_command_encode(&(struct proto_pulsar_command){.type = type}, 0, &w);
@@ -75,7 +75,7 @@ static void empty_send(struct rt_conn *to, enum proto_pulsar_type type) {
 }
 
 static void pongs_send(struct front_link *link) {
-    for (; link->pings; link->pings--) empty_send(&link->stream, PROTO_PULSAR_PONG);
+    for (; link->pings; link->pings--) empty_command_send(&link->stream, PROTO_PULSAR_PONG);
 }
 
 static void pongs_send_all(struct front_client *client) {
@@ -93,7 +93,7 @@ static void on_client_pong(struct front_client *client) {
 }
 
 static void ping_send(struct front_link *link) {
-    empty_send(&link->stream, PROTO_PULSAR_PING);
+    empty_command_send(&link->stream, PROTO_PULSAR_PING);
     link->unanswered++;
     link->client->unanswered++;
 }
@@ -132,7 +132,7 @@ static void reading_check(struct rt_timer *timer) {
 // a PING first.
 static void pongs_forward(struct front_client *client) {
     for (; client->pongs_owed && !client->unanswered; client->pongs_owed--)
-        empty_send(&client->stream, PROTO_PULSAR_PONG);
+        empty_command_send(&client->stream, PROTO_PULSAR_PONG);
 }
 
 static void on_client_ping(struct front_client *client) {
@@ -152,7 +152,7 @@ static void on_shard_pong(struct front_link *link) {
 
 // CLOSING
 
-static void maybe_free(struct front_client *client) {
+static void client_free_if_done(struct front_client *client) {
     struct front_worker *worker = client->worker;
     if (client->streams) return;
     front_route_end(client);
@@ -171,7 +171,7 @@ static void on_link_closed(struct rt_conn *stream, rt_err why) {
     client->streams--;
     rt_free(link);
     if (!client->is_closed) rt_conn_finish(&client->stream);
-    maybe_free(client);
+    client_free_if_done(client);
 }
 
 // Commands that have arrived are still forwarded to the shards, unless the broker is stopping.
@@ -191,13 +191,13 @@ static void on_client_closed(struct rt_conn *stream, rt_err why) {
         else
             rt_conn_finish(&client->links[i]->stream);
     }
-    maybe_free(client);
+    client_free_if_done(client);
 }
 
 // FROM A SHARD
 
 // After a refresh of the credentials, the other shards get the new roles.
-static void forwarded_client_take(struct front_link *from, const struct rt_frame *frame) {
+static void forwarded_client_relay(struct front_link *from, const struct rt_frame *frame) {
     struct front_client *client = from->client;
     rt_buf_clear(&client->forwarded_client);
     rt_buf_append(&client->forwarded_client, rt_frame_bytes(frame, 0, frame->size));
@@ -209,7 +209,7 @@ static void forwarded_client_take(struct front_link *from, const struct rt_frame
 }
 
 // Returns false if the frame names no account.
-static bool account_take(struct front_client *client, const struct rt_frame *frame) {
+static bool account_frame_apply(struct front_client *client, const struct rt_frame *frame) {
     struct rt_bytes name;
     if (frame->size < PREFIX_SIZE + COMMAND_SIZE) return false;
     if (!broker_forwarded_account_decode(
@@ -229,9 +229,9 @@ static void on_link_frame(struct rt_conn *stream, const struct rt_frame *frame) 
     if (client->is_closed) return;
     if (frame->size >= PREFIX_SIZE + COMMAND_SIZE &&
         broker_forwarded_client_matches(rt_frame_bytes(frame, PREFIX_SIZE, COMMAND_SIZE)))
-        return forwarded_client_take(link, frame);
+        return forwarded_client_relay(link, frame);
     rt_err err = command_of(frame, &command);
-    if (err && account_take(client, frame)) return;
+    if (err && account_frame_apply(client, frame)) return;
     if (!err) err = proto_pulsar_command_peek(command, &type, &body);
     if (err) return rt_conn_close(stream, err);
     if (type == PROTO_PULSAR_PONG) return on_shard_pong(link);
@@ -270,7 +270,7 @@ static const struct rt_conn_events link_events = {.name = "broker.link",
 
 // TO A SHARD
 
-static void introduce(const struct front_client *client, struct front_link *link) {
+static void client_info_send(const struct front_client *client, struct front_link *link) {
     char certificate[NAME_SIZE];
     struct rt_buf frame = {0};
     size_t size = rt_conn_certified_name(&client->stream, certificate, sizeof(certificate));
@@ -286,9 +286,9 @@ static void introduce(const struct front_client *client, struct front_link *link
 }
 
 // A link has no time limits, because those of the client's own stream apply.
-static struct front_link *link_to(struct front_client *client, unsigned shard) {
+static struct front_link *link_ensure(struct front_client *client, unsigned shard) {
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
-                                                     .measure = measure,
+                                                     .measure = frame_measure,
                                                      .frame_size_max = PROTO_PULSAR_FRAME_LIMIT,
                                                      .out_bytes_max = BROKER_CLIENT_OUTPUT_MAX,
                                                      .out_high_bytes = OUT_HIGH_BYTES,
@@ -303,7 +303,7 @@ static struct front_link *link_to(struct front_client *client, unsigned shard) {
     client->streams++;
     broker_shard_address(shard, address);
     rt_conn_dial(&link->stream, client->worker->loop, address, &link_events, &options);
-    introduce(client, link);
+    client_info_send(client, link);
     return link;
 }
 
@@ -323,7 +323,7 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
     if (type == PROTO_PULSAR_PONG) return on_client_pong(client);
     on_client_active(client);
     if (type == PROTO_PULSAR_PING) return on_client_ping(client);
-    frame_forward(&link_to(client, front_route(client, type, body))->stream, frame);
+    frame_forward(&link_ensure(client, front_route(client, type, body))->stream, frame);
     if (client->has_connect) return;
     client->has_connect = true;
     front_client_pause_update(client);
@@ -376,7 +376,7 @@ void front_client_accept(struct front_worker *worker, struct rt_incoming *incomi
                          const char *network) {
     const struct rt_stream_options options = {
         .framing = RT_FRAMES_MEASURED,
-        .measure = measure,
+        .measure = frame_measure,
         .frame_size_max =
             PREFIX_SIZE + broker_client_frame_size_max(worker->front->listener->service->config),
         .out_bytes_max = BROKER_CLIENT_OUTPUT_MAX,

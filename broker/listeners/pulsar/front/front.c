@@ -13,7 +13,7 @@ void broker_shard_address(unsigned shard, char address[BROKER_SHARD_ADDRESS_SIZE
 // CLOSING: the listening ports, then the connections of each loop, on that loop. The gateway is
 // freed when the last loop has finished.
 
-static void maybe_closed(struct broker_front *front) {
+static void close_if_done(struct broker_front *front) {
     if (front->open || !front->closed) return;
     rt_defer(front->loop, front->closed);
     rt_free(front);
@@ -22,13 +22,13 @@ static void maybe_closed(struct broker_front *front) {
 static void on_listener_closed(struct rt_listener *listener) {
     struct broker_front *front = rt_container_of(listener, struct front_port, listener)->front;
     front->open--;
-    maybe_closed(front);
+    close_if_done(front);
 }
 
 static void on_worker_closed(struct rt_task *task) {
     struct broker_front *front = rt_container_of(task, struct front_worker, empty)->front;
     front->open--;
-    maybe_closed(front);
+    close_if_done(front);
 }
 
 void front_worker_maybe_closed(struct front_worker *worker) {

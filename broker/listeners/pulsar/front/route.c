@@ -58,7 +58,7 @@ static const struct rule rules[PROTO_PULSAR_TYPES] = {
 
 // FIELDS are read from the encoded command. If a field occurs twice, the last one counts.
 
-static uint64_t number_of(struct rt_bytes body, uint32_t field) {
+static uint64_t varint_field_of(struct rt_bytes body, uint32_t field) {
     struct rt_reader r = rt_reader_over(body);
     struct proto_pb_item item;
     uint64_t value = 0;
@@ -68,7 +68,7 @@ static uint64_t number_of(struct rt_bytes body, uint32_t field) {
     return value;
 }
 
-static struct rt_bytes text_of(struct rt_bytes body, uint32_t field) {
+static struct rt_bytes text_field_of(struct rt_bytes body, uint32_t field) {
     struct rt_reader r = rt_reader_over(body);
     struct proto_pb_item item;
     struct rt_bytes text = {0};
@@ -128,7 +128,7 @@ static void endpoint_end(struct front_client *client, struct front_endpoint *end
 static void endpoint_create(struct front_client *client, const struct rule *rule,
                             struct rt_bytes body, unsigned shard) {
     bool is_consumer = rule->effect == CREATES_CONSUMER;
-    uint64_t id = number_of(body, rule->endpoint);
+    uint64_t id = varint_field_of(body, rule->endpoint);
     struct front_endpoint *endpoint = endpoint_find(client, is_consumer, id);
     if (endpoint && endpoint->has_request && !endpoint->is_unsubscribing &&
         endpoint->shard == shard)
@@ -145,7 +145,7 @@ static void endpoint_create(struct front_client *client, const struct rule *rule
             HASH_ADD(hh, client->producers, id, sizeof(endpoint->id), endpoint);
     }
     endpoint->shard = shard;
-    endpoint_request(client, endpoint, number_of(body, rule->request), false);
+    endpoint_request(client, endpoint, varint_field_of(body, rule->request), false);
 }
 
 void front_route_end(struct front_client *client) {
@@ -158,13 +158,13 @@ void front_route_end(struct front_client *client) {
 
 static unsigned route_endpoint(struct front_client *client, const struct rule *rule,
                                struct rt_bytes body) {
-    uint64_t id = number_of(body, rule->field);
+    uint64_t id = varint_field_of(body, rule->field);
     struct front_endpoint *endpoint = endpoint_find(client, rule->target == TO_CONSUMER, id);
     if (!endpoint) return client->main;
     unsigned shard = endpoint->shard;
     if (rule->effect == CLOSES) endpoint_end(client, endpoint);
     if (rule->effect == UNSUBSCRIBES && !endpoint->has_request)
-        endpoint_request(client, endpoint, number_of(body, rule->request), true);
+        endpoint_request(client, endpoint, varint_field_of(body, rule->request), true);
     return shard;
 }
 
@@ -177,11 +177,14 @@ unsigned front_route(struct front_client *client, enum proto_pulsar_type type,
     case TO_MAIN: break;
     case TO_PRODUCER:
     case TO_CONSUMER: return route_endpoint(client, rule, body);
-    case TO_TOPIC: shard = shard_of_topic(client, text_of(body, rule->field)); break;
+    case TO_TOPIC: shard = shard_of_topic(client, text_field_of(body, rule->field)); break;
     case TO_SUBSCRIPTION:
-        return shard_of_topic(client, text_of(text_of(body, rule->field), TOPIC_FIELD));
-    case TO_COORDINATOR: return broker_coordinator_shard(number_of(body, rule->field), shard_count);
-    case TO_SPACE: shard = broker_namespace_shard(text_of(body, rule->field), shard_count); break;
+        return shard_of_topic(client, text_field_of(text_field_of(body, rule->field), TOPIC_FIELD));
+    case TO_COORDINATOR:
+        return broker_coordinator_shard(varint_field_of(body, rule->field), shard_count);
+    case TO_SPACE:
+        shard = broker_namespace_shard(text_field_of(body, rule->field), shard_count);
+        break;
     }
     if (rule->effect) endpoint_create(client, rule, body, shard);
     return shard;
@@ -193,7 +196,7 @@ enum { REQUEST_FIELD = 1, ENDPOINT_FIELD = 1, READY_FIELD = 6 };
 
 // Whether the answer says that the producer waits for exclusive access. Then another answer to the
 // same request follows.
-static bool is_waiting(enum proto_pulsar_type type, struct rt_bytes body) {
+static bool is_producer_waiting(enum proto_pulsar_type type, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
     struct proto_pb_item item;
     bool is_ready = true;
@@ -205,19 +208,19 @@ static bool is_waiting(enum proto_pulsar_type type, struct rt_bytes body) {
 
 // The broker has closed a producer or consumer. Its shard has forgotten a consumer, but remembers a
 // producer until the client creates it again.
-static void closed(struct front_client *client, bool is_consumer, struct rt_bytes body) {
+static void on_close_command(struct front_client *client, bool is_consumer, struct rt_bytes body) {
     struct front_endpoint *endpoint =
-        endpoint_find(client, is_consumer, number_of(body, ENDPOINT_FIELD));
+        endpoint_find(client, is_consumer, varint_field_of(body, ENDPOINT_FIELD));
     if (endpoint && is_consumer) endpoint_end(client, endpoint);
     if (endpoint && !is_consumer) endpoint_answered(client, endpoint);
 }
 
-static void answered(struct front_client *client, enum proto_pulsar_type type,
-                     struct rt_bytes body) {
+static void on_shard_answer(struct front_client *client, enum proto_pulsar_type type,
+                            struct rt_bytes body) {
     struct front_endpoint *endpoint = NULL;
-    uint64_t request = number_of(body, REQUEST_FIELD);
+    uint64_t request = varint_field_of(body, REQUEST_FIELD);
     HASH_FIND(asked, client->requests, &request, sizeof(request), endpoint);
-    if (!endpoint || is_waiting(type, body)) return;
+    if (!endpoint || is_producer_waiting(type, body)) return;
     bool has_failed = type == PROTO_PULSAR_ERROR;
     if (has_failed != endpoint->is_unsubscribing)
         endpoint_end(client, endpoint);
@@ -228,11 +231,11 @@ static void answered(struct front_client *client, enum proto_pulsar_type type,
 void front_route_answer(struct front_client *client, enum proto_pulsar_type type,
                         struct rt_bytes body) {
     switch ((int)type) {
-    case PROTO_PULSAR_CLOSE_CONSUMER: return closed(client, true, body);
-    case PROTO_PULSAR_CLOSE_PRODUCER: return closed(client, false, body);
+    case PROTO_PULSAR_CLOSE_CONSUMER: return on_close_command(client, true, body);
+    case PROTO_PULSAR_CLOSE_PRODUCER: return on_close_command(client, false, body);
     case PROTO_PULSAR_SUCCESS:
     case PROTO_PULSAR_PRODUCER_SUCCESS:
-    case PROTO_PULSAR_ERROR: return answered(client, type, body);
+    case PROTO_PULSAR_ERROR: return on_shard_answer(client, type, body);
     default: return;
     }
 }

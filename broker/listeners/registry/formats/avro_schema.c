@@ -84,7 +84,7 @@ static void doc_and_aliases_add(json_t *description, const json_t *json, struct 
     rt_buf_fini(&full);
 }
 
-static json_t *use_describe(struct describing *self, const struct broker_avro_type *type) {
+static json_t *type_use_describe(struct describing *self, const struct broker_avro_type *type) {
     if (type->kind >= BROKER_AVRO_ENUM) {
         if (!self->is_listed[type->index]) self->named[self->count++] = type;
         self->is_listed[type->index] = true;
@@ -92,7 +92,7 @@ static json_t *use_describe(struct describing *self, const struct broker_avro_ty
     }
     json_t *description = type_properties_of(type), *items = json_array();
     for (size_t i = 0; i < type->count; i++)
-        json_array_append_new(items, use_describe(self, type->types[i]));
+        json_array_append_new(items, type_use_describe(self, type->types[i]));
     json_object_set_new(description, "type", rt_json_text(type->name));
     json_object_set_new(description, "items", items);
     return description;
@@ -121,7 +121,7 @@ static json_t *field_describe(struct describing *self, const struct broker_avro_
     static const char *const reserved[] = {"doc", "order", NULL};
     json_t *description = properties_of(field->json, reserved);
     doc_and_aliases_add(description, field->json, RT_BYTES_LITERAL(""));
-    json_object_set_new(description, "type", use_describe(self, field->type));
+    json_object_set_new(description, "type", type_use_describe(self, field->type));
     order_add(description, field->json);
     if (field->type->kind == BROKER_AVRO_FLOAT || field->type->kind == BROKER_AVRO_DOUBLE)
         real_default_set(description, field->default_value);
@@ -149,7 +149,7 @@ static void avro_describe(const struct registry_schema *schema, struct registry_
     struct describing self = {.named = (const struct broker_avro_type **)rt_alloc_zero(
                                   avro->count, sizeof(struct broker_avro_type *)),
                               .is_listed = rt_alloc_zero(avro->count, sizeof(bool))};
-    json_t *all = json_pack("[o]", use_describe(&self, avro->root));
+    json_t *all = json_pack("[o]", type_use_describe(&self, avro->root));
     for (size_t i = 0; i < self.count; i++)
         json_array_append_new(all, definition_describe(&self, self.named[i]));
     rt_json_print_sorted(all, &meaning->core);

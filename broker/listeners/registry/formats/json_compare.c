@@ -32,14 +32,14 @@ struct question {
     uint32_t demand;
 };
 
-static bool holds(struct comparison *self, struct question question);
+static bool is_compatible(struct comparison *self, struct question question);
 
-static bool step(struct comparison *self, size_t count) {
+static bool work_charge(struct comparison *self, size_t count) {
     self->steps += count;
     return self->steps <= STEPS_MAX;
 }
 
-static bool differ(struct comparison *self, const char *how, const char *keyword) {
+static bool mismatch_fail(struct comparison *self, const char *how, const char *keyword) {
     rt_why_write(self->why, "%s at #%.*s%s%.100s", how,
                  (int)(self->path.size < PATH_SHOWN ? self->path.size : PATH_SHOWN),
                  self->path.size ? (const char *)self->path.data : "", *keyword ? "/" : "",
@@ -48,12 +48,12 @@ static bool differ(struct comparison *self, const char *how, const char *keyword
 }
 
 // An absent schema accepts everything.
-static bool part_holds(struct comparison *self, const char *keyword, const char *name,
-                       const json_t *w, const json_t *r) {
+static bool child_is_compatible(struct comparison *self, const char *keyword, const char *name,
+                                const json_t *w, const json_t *r) {
     const size_t size = self->path.size;
     rt_buf_print(&self->path, "/%s%s%.100s", keyword, *name ? "/" : "", name);
-    const bool result =
-        holds(self, (struct question){w ? w : json_true(), r ? r : json_true(), JS_ANY, ALL_OF_IT});
+    const bool result = is_compatible(
+        self, (struct question){w ? w : json_true(), r ? r : json_true(), JS_ANY, ALL_OF_IT});
     self->path.size = size;
     return result;
 }
@@ -106,20 +106,20 @@ static const json_t *value_at(const json_t *schema, size_t index) {
 static unsigned writer_types(struct comparison *self, const json_t *w) {
     const json_t *type = json_object_get(w, "type");
     unsigned of_values = value_at(w, 0) ? 0 : JS_ANY;
-    for (size_t i = 0; value_at(w, i) && step(self, 1); i++)
+    for (size_t i = 0; value_at(w, i) && work_charge(self, 1); i++)
         of_values |= type_of_value(value_at(w, i));
     if (type) return of_values & registry_json_types(type);
     return json_object_get(w, "properties") ? of_values & JS_OBJECT : of_values;
 }
 
 // Adds a value to a set, or only looks for it. Returns whether it was there.
-static bool set_visit(struct comparison *self, json_t *set, const json_t *value, bool adds) {
+static bool set_find_or_add(struct comparison *self, json_t *set, const json_t *value, bool adds) {
     struct rt_buf key = {0};
     if (is_whole_real(value))
         rt_buf_print(&key, "%" JSON_INTEGER_FORMAT, (json_int_t)json_real_value(value));
     else
         rt_json_print_sorted(value, &key);
-    step(self, 1 + key.size / STEP_BYTES);
+    work_charge(self, 1 + key.size / STEP_BYTES);
     const bool is_there = json_object_getn(set, (const char *)key.data, key.size);
     if (adds) json_object_setn_nocheck(set, (const char *)key.data, key.size, json_true());
     rt_buf_fini(&key);
@@ -128,24 +128,25 @@ static bool set_visit(struct comparison *self, json_t *set, const json_t *value,
 
 static json_t *set_of(struct comparison *self, const json_t *list) {
     json_t *set = json_object();
-    for (size_t i = 0; i < json_array_size(list) && step(self, 0); i++)
-        set_visit(self, set, json_array_get(list, i), true);
+    for (size_t i = 0; i < json_array_size(list) && work_charge(self, 0); i++)
+        set_find_or_add(self, set, json_array_get(list, i), true);
     return set;
 }
 
-static bool values_hold(struct comparison *self, const json_t *w, const json_t *r, unsigned types) {
+static bool enum_is_compatible(struct comparison *self, const json_t *w, const json_t *r,
+                               unsigned types) {
     if (!value_at(r, 0)) return true;
-    if (!value_at(w, 0)) return differ(self, "ENUM_ARRAY_NARROWED", "enum");
+    if (!value_at(w, 0)) return mismatch_fail(self, "ENUM_ARRAY_NARROWED", "enum");
     json_t *set = json_object();
     bool result = true;
-    for (size_t i = 0; value_at(r, i) && step(self, 0); i++)
-        set_visit(self, set, value_at(r, i), true);
+    for (size_t i = 0; value_at(r, i) && work_charge(self, 0); i++)
+        set_find_or_add(self, set, value_at(r, i), true);
     for (size_t i = 0; result && value_at(w, i); i++) {
         const json_t *value = value_at(w, i);
-        result = !(type_of_value(value) & types) || set_visit(self, set, value, false);
+        result = !(type_of_value(value) & types) || set_find_or_add(self, set, value, false);
     }
     json_decref(set);
-    return result || differ(self, "ENUM_ARRAY_NARROWED", "enum");
+    return result || mismatch_fail(self, "ENUM_ARRAY_NARROWED", "enum");
 }
 
 // LIMITS
@@ -172,7 +173,7 @@ static const struct limit {
     {"$ref", JS_ANY, SAME},  // of a meta-schema; all others were followed
 };
 
-static bool limit_holds(enum relation relation, const json_t *w, const json_t *r) {
+static bool limit_is_compatible(enum relation relation, const json_t *w, const json_t *r) {
     const double written = json_number_value(w), read = json_number_value(r);
     if (!r || json_is_false(r)) return true;
     if (relation == SAME || !json_is_number(w) || !json_is_number(r))
@@ -183,14 +184,15 @@ static bool limit_holds(enum relation relation, const json_t *w, const json_t *r
     return times >= 0.5 && times < 1e15 && fabs(times - (double)(int64_t)(times + 0.5)) < 1e-9;
 }
 
-static bool limits_hold(struct comparison *self, const json_t *w, const json_t *r, unsigned types) {
+static bool limits_are_compatible(struct comparison *self, const json_t *w, const json_t *r,
+                                  unsigned types) {
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
         const struct limit *limit = &limits[i];
         const json_t *written = json_object_get(w, limit->keyword);
-        step(self, json_string_length(written) / STEP_BYTES);
+        work_charge(self, json_string_length(written) / STEP_BYTES);
         if (limit->types & types &&
-            !limit_holds(limit->relation, written, json_object_get(r, limit->keyword)))
-            return differ(self, written ? "LIMIT_NARROWED" : "LIMIT_ADDED", limit->keyword);
+            !limit_is_compatible(limit->relation, written, json_object_get(r, limit->keyword)))
+            return mismatch_fail(self, written ? "LIMIT_NARROWED" : "LIMIT_ADDED", limit->keyword);
     }
     return true;
 }
@@ -203,11 +205,11 @@ static const json_t *property_find(struct comparison *self, const json_t *schema
     const size_t name_steps = 1 + strlen(name) / STEP_BYTES;
     const char *pattern;
     json_t *found = json_object_get(json_object_get(schema, "properties"), name);
-    if (!step(self, name_steps) || found) return found;
+    if (!work_charge(self, name_steps) || found) return found;
     json_object_foreach(json_object_get(schema, "patternProperties"), pattern, found) {
         struct rt_pattern *search = rt_search_new(rt_bytes_of(pattern), NULL);
         const size_t size = strlen(pattern) + (search ? rt_pattern_size(search) : 0);
-        const bool may_match = step(self, (1 + size / STEP_BYTES) * name_steps);
+        const bool may_match = work_charge(self, (1 + size / STEP_BYTES) * name_steps);
         const bool matches = may_match && search && rt_pattern_matches(search, rt_bytes_of(name));
         rt_pattern_free(search);
         if (matches || !may_match) return found;
@@ -215,65 +217,68 @@ static const json_t *property_find(struct comparison *self, const json_t *schema
     return json_object_get(schema, "additionalProperties");
 }
 
-static bool properties_hold(struct comparison *self, const json_t *w, const json_t *r) {
+static bool properties_are_compatible(struct comparison *self, const json_t *w, const json_t *r) {
     json_t *written = json_object_get(w, "properties");
     const char *name;
     json_t *property;
     json_object_foreach(written, name, property) {
         const json_t *read = property_find(self, r, name);
-        if (part_holds(self, "properties", name, property, read)) continue;
+        if (child_is_compatible(self, "properties", name, property, read)) continue;
         return json_is_false(read) &&
-               differ(self, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", name);
+               mismatch_fail(self, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", name);
     }
     json_object_foreach(json_object_get(r, "properties"), name, property) {
         if (json_object_get(written, name)) continue;
         const json_t *former = property_find(self, w, name);
-        if (part_holds(self, "properties", name, former, property)) continue;
+        if (child_is_compatible(self, "properties", name, former, property)) continue;
         return (!former || json_is_true(former)) &&
-               differ(self, "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", name);
+               mismatch_fail(self, "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", name);
     }
     json_object_foreach(json_object_get(w, "patternProperties"), name, property) {
         const json_t *read = json_object_get(json_object_get(r, "patternProperties"), name);
-        if (!step(self, strlen(name) / STEP_BYTES)) return false;
+        if (!work_charge(self, strlen(name) / STEP_BYTES)) return false;
         if (!read) read = json_object_get(r, "additionalProperties");
-        if (!part_holds(self, "patternProperties", name, property, read)) return false;
+        if (!child_is_compatible(self, "patternProperties", name, property, read)) return false;
     }
-    return part_holds(self, "additionalProperties", "", json_object_get(w, "additionalProperties"),
-                      json_object_get(r, "additionalProperties"));
+    return child_is_compatible(self, "additionalProperties", "",
+                               json_object_get(w, "additionalProperties"),
+                               json_object_get(r, "additionalProperties"));
 }
 
 // Each name that the reader requires has to be required by the writer, or have a default.
-static bool names_hold(struct comparison *self, const json_t *written, const json_t *read,
-                       const json_t *properties, const char *how) {
+static bool names_are_compatible(struct comparison *self, const json_t *written, const json_t *read,
+                                 const json_t *properties, const char *how) {
     json_t *set = set_of(self, written);
     bool result = true;
     for (size_t i = 0; result && i < json_array_size(read); i++) {
         const json_t *item = json_array_get(read, i);
         const char *name = json_is_string(item) ? json_string_value(item) : "";
-        result = set_visit(self, set, item, false) ||
+        result = set_find_or_add(self, set, item, false) ||
                  json_object_get(json_object_get(properties, name), "default") ||
-                 differ(self, how, name);
+                 mismatch_fail(self, how, name);
     }
     json_decref(set);
     return result;
 }
 
-static bool object_holds(struct comparison *self, const json_t *w, const json_t *r) {
+static bool object_is_compatible(struct comparison *self, const json_t *w, const json_t *r) {
     static const char *const keywords[] = {"dependencies", "dependentRequired", "dependentSchemas"};
     for (size_t i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++) {
         const char *name;
         json_t *read;
         json_object_foreach(json_object_get(r, keywords[i]), name, read) {
             const json_t *written = json_object_get(json_object_get(w, keywords[i]), name);
-            if (!step(self, 1 + strlen(name) / STEP_BYTES) ||
-                !(json_is_array(read) ? names_hold(self, written, read, NULL, "DEPENDENCY_ADDED")
-                                      : part_holds(self, keywords[i], name, written, read)))
+            if (!work_charge(self, 1 + strlen(name) / STEP_BYTES) ||
+                !(json_is_array(read)
+                      ? names_are_compatible(self, written, read, NULL, "DEPENDENCY_ADDED")
+                      : child_is_compatible(self, keywords[i], name, written, read)))
                 return false;
         }
     }
-    return properties_hold(self, w, r) &&
-           names_hold(self, json_object_get(w, "required"), json_object_get(r, "required"),
-                      json_object_get(r, "properties"), "REQUIRED_ATTRIBUTE_ADDED");
+    return properties_are_compatible(self, w, r) &&
+           names_are_compatible(self, json_object_get(w, "required"),
+                                json_object_get(r, "required"), json_object_get(r, "properties"),
+                                "REQUIRED_ATTRIBUTE_ADDED");
 }
 
 // ARRAYS
@@ -283,38 +288,41 @@ static const json_t *item_at(const json_t *schema, size_t index) {
     return item ? item : registry_json_rest_of(schema);
 }
 
-static bool array_holds(struct comparison *self, const json_t *w, const json_t *r) {
+static bool array_is_compatible(struct comparison *self, const json_t *w, const json_t *r) {
     const size_t written = json_array_size(registry_json_tuple_of(w));
     const size_t read = json_array_size(registry_json_tuple_of(r));
     for (size_t i = 0; i <= written || i <= read; i++) {
-        if (!part_holds(self, "items", "", item_at(w, i), item_at(r, i))) return false;
+        if (!child_is_compatible(self, "items", "", item_at(w, i), item_at(r, i))) return false;
     }
     return true;
 }
 
 // DEMANDS
 
-static bool keywords_hold(struct comparison *self, const json_t *w, const json_t *r,
-                          unsigned types) {
+static bool keywords_are_compatible(struct comparison *self, const json_t *w, const json_t *r,
+                                    unsigned types) {
     const json_t *type = json_object_get(r, "type"), *excluded = json_object_get(r, "not");
     const unsigned lost = type ? types & ~registry_json_types(type) : 0;
-    if (lost) return differ(self, lost == JS_FRACTION ? "TYPE_NARROWED" : "TYPE_CHANGED", "");
-    if (excluded && !json_object_get(w, "not")) return differ(self, "NOT_TYPE_EXTENDED", "not");
-    return (!excluded || part_holds(self, "not", "", excluded, json_object_get(w, "not"))) &&
-           values_hold(self, w, r, types) && limits_hold(self, w, r, types) &&
-           (!(types & JS_OBJECT) || object_holds(self, w, r)) &&
-           (!(types & JS_ARRAY) || array_holds(self, w, r));
+    if (lost)
+        return mismatch_fail(self, lost == JS_FRACTION ? "TYPE_NARROWED" : "TYPE_CHANGED", "");
+    if (excluded && !json_object_get(w, "not"))
+        return mismatch_fail(self, "NOT_TYPE_EXTENDED", "not");
+    return (!excluded ||
+            child_is_compatible(self, "not", "", excluded, json_object_get(w, "not"))) &&
+           enum_is_compatible(self, w, r, types) && limits_are_compatible(self, w, r, types) &&
+           (!(types & JS_OBJECT) || object_is_compatible(self, w, r)) &&
+           (!(types & JS_ARRAY) || array_is_compatible(self, w, r));
 }
 
 // Each type of the writer may be accepted by a different branch.
-static bool branch_holds(struct comparison *self, const json_t *w, const json_t *branches,
-                         unsigned types) {
+static bool branch_is_compatible(struct comparison *self, const json_t *w, const json_t *branches,
+                                 unsigned types) {
     for (unsigned type = 1; type <= types; type <<= 1) {
         bool is_met = !(type & types);
-        for (size_t i = 0; !is_met && i < json_array_size(branches) && step(self, 0); i++)
-            is_met =
-                holds(self, (struct question){w, json_array_get(branches, i), type, ALL_OF_IT});
-        if (!is_met) return differ(self, "SUM_TYPE_NARROWED", "");
+        for (size_t i = 0; !is_met && i < json_array_size(branches) && work_charge(self, 0); i++)
+            is_met = is_compatible(
+                self, (struct question){w, json_array_get(branches, i), type, ALL_OF_IT});
+        if (!is_met) return mismatch_fail(self, "SUM_TYPE_NARROWED", "");
     }
     return true;
 }
@@ -323,7 +331,7 @@ static bool branches_meet(struct comparison *self, struct question question, con
     const json_t *branches = json_object_get(question.w, keyword);
     for (size_t i = 0; i < json_array_size(branches); i++) {
         question.w = json_array_get(branches, i);
-        if (!holds(self, question)) return false;
+        if (!is_compatible(self, question)) return false;
     }
     return branches != NULL;
 }
@@ -332,11 +340,12 @@ static bool demand_is_met(struct comparison *self, struct question q) {
     const json_t *parts = json_object_get(q.w, "allOf");
     q.types &= writer_types(self, q.w);
     if (!q.types) return true;
-    if (q.demand == OWN_KEYWORDS ? keywords_hold(self, q.w, q.r, q.types)
-                                 : branch_holds(self, q.w, q.r, q.types))
+    if (q.demand == OWN_KEYWORDS ? keywords_are_compatible(self, q.w, q.r, q.types)
+                                 : branch_is_compatible(self, q.w, q.r, q.types))
         return true;
-    for (size_t i = 0; i < json_array_size(parts) && step(self, 0); i++) {
-        if (holds(self, (struct question){json_array_get(parts, i), q.r, q.types, q.demand}))
+    for (size_t i = 0; i < json_array_size(parts) && work_charge(self, 0); i++) {
+        if (is_compatible(self,
+                          (struct question){json_array_get(parts, i), q.r, q.types, q.demand}))
             return true;
     }
     return branches_meet(self, q, "anyOf") || branches_meet(self, q, "oneOf");
@@ -346,18 +355,20 @@ static bool demands_are_met(struct comparison *self, struct question q) {
     const json_t *parts = json_object_get(q.r, "allOf");
     const json_t *any = json_object_get(q.r, "anyOf"), *one = json_object_get(q.r, "oneOf");
     for (size_t i = 0; i < json_array_size(parts); i++) {
-        if (!holds(self, (struct question){q.w, json_array_get(parts, i), q.types, ALL_OF_IT}))
+        if (!is_compatible(self,
+                           (struct question){q.w, json_array_get(parts, i), q.types, ALL_OF_IT}))
             return false;
     }
     return demand_is_met(self, (struct question){q.w, q.r, q.types, OWN_KEYWORDS}) &&
-           (!any || holds(self, (struct question){q.w, any, q.types, ANY_BRANCH})) &&
-           (!one || holds(self, (struct question){q.w, one, q.types, ANY_BRANCH}));
+           (!any || is_compatible(self, (struct question){q.w, any, q.types, ANY_BRANCH})) &&
+           (!one || is_compatible(self, (struct question){q.w, one, q.types, ANY_BRANCH}));
 }
 
-static const json_t *closed_get(struct comparison *self, const json_t *node, bool is_writer) {
+static const json_t *closed_schema_ensure(struct comparison *self, const json_t *node,
+                                          bool is_writer) {
     const uintptr_t key = (uintptr_t)node | is_writer;
     json_t *closed = json_object_getn(self->closed, (const char *)&key, sizeof(key));
-    if (closed || !step(self, 0)) return closed;
+    if (closed || !work_charge(self, 0)) return closed;
     closed = registry_json_close(node, self->targets, is_writer, &self->steps);
     json_object_setn_new_nocheck(self->closed, (const char *)&key, sizeof(key), closed);
     return closed;
@@ -369,20 +380,20 @@ static const json_t *ref_follow(struct comparison *self, const json_t *node, boo
     for (;;) {
         if (json_object_get(node, "unevaluatedProperties") ||
             json_object_get(node, "unevaluatedItems"))
-            return closed_get(self, node, is_writer);
+            return closed_schema_ensure(self, node, is_writer);
         const json_t *target = registry_json_target_of(self->targets, node);
         if (!target) return node;
         node = target;
     }
 }
 
-static bool holds(struct comparison *self, struct question q) {
+static bool is_compatible(struct comparison *self, struct question q) {
     q.w = ref_follow(self, q.w, true);
     q.r = ref_follow(self, q.r, false);
-    if (self->depth >= DEPTH_MAX) step(self, STEPS_MAX);
-    if (!step(self, 1)) return false;
+    if (self->depth >= DEPTH_MAX) work_charge(self, STEPS_MAX);
+    if (!work_charge(self, 1)) return false;
     if (json_is_false(q.w) || json_is_true(q.r)) return true;
-    if (json_is_false(q.r)) return differ(self, "SCHEMA_CLOSED", "");
+    if (json_is_false(q.r)) return mismatch_fail(self, "SCHEMA_CLOSED", "");
     const char *key = (const char *)&q;
     const bool is_known = json_object_getn(self->assumed, key, sizeof(q));
     json_object_setn_nocheck(self->assumed, key, sizeof(q), json_boolean(is_known));
@@ -409,7 +420,7 @@ rt_err registry_json_can_read(struct registry_schema *reader, struct registry_sc
                               .assumed = json_object(),
                               .why = why};
     const bool result =
-        holds(&self, (struct question){writer->root, reader->root, JS_ANY, ALL_OF_IT});
+        is_compatible(&self, (struct question){writer->root, reader->root, JS_ANY, ALL_OF_IT});
     json_decref(self.closed);
     json_decref(self.assumed);
     rt_buf_fini(&self.order);

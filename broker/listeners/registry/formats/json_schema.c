@@ -66,7 +66,7 @@ struct loader {
     struct rt_buf text;
 };
 
-static void address_set(json_t *table, const json_t *node, json_t *value) {
+static void by_address_set(json_t *table, const json_t *node, json_t *value) {
     const uintptr_t address = (uintptr_t)node;
     json_object_setn_nocheck(table, (const char *)&address, sizeof(address), value);
 }
@@ -95,7 +95,7 @@ static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
     struct rt_bytes fragment =
         rt_bytes_of(rt_json_text_of(node, json_object_get(node, "$id") ? "$id" : "id"));
     const struct rt_bytes name = proto_text_take(&fragment, '#');
-    address_set(self->seen, node, *scope);
+    by_address_set(self->seen, node, *scope);
     if (name.size && id_gives_scope(node, document)) {
         registry_uri_resolve(rt_bytes_of(base), name, &self->text);
         const struct rt_bytes uri = rt_buf_bytes(&self->text);
@@ -106,7 +106,7 @@ static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
                               URI_BYTES_MAX, IDS_BYTES_MAX);
         if (!rt_bytes_equal(uri, rt_bytes_of(base))) {
             *scope = scope_new(node, uri, document);
-            address_set(self->seen, node, *scope);
+            by_address_set(self->seen, node, *scope);
             json_decref(*scope);
             json_object_set(self->identified, rt_json_text_of(*scope, "uri"), node);
         }
@@ -123,7 +123,7 @@ static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
 
 static rt_err schema_check(struct loader *self, json_t *node, json_t *scope, unsigned depth);
 
-static rt_err parts_check(struct loader *self, json_t *parts, json_t *scope, unsigned depth) {
+static rt_err subschemas_check(struct loader *self, json_t *parts, json_t *scope, unsigned depth) {
     const char *name;
     json_t *part;
     rt_err err = RT_OK;
@@ -141,7 +141,7 @@ static rt_err keyword_check(struct loader *self, const struct keyword *keyword, 
     const bool has_schemas = keyword->shape == SCHEMAS || keyword->shape == SCHEMA_OR_SCHEMAS;
     if ((has_schemas && json_is_array(value)) ||
         (keyword->shape == NAMED_SCHEMAS && json_is_object(value)))
-        return parts_check(self, value, scope, depth);
+        return subschemas_check(self, value, scope, depth);
     if (keyword->shape == SCHEMA || keyword->shape == SCHEMA_OR_SCHEMAS)
         return schema_check(self, value, scope, depth);
     if ((keyword->shape == NUMBER && json_is_number(value)) ||
@@ -208,7 +208,7 @@ static json_t *fragment_follow(struct loader *self, json_t *at, struct rt_bytes 
     return at;
 }
 
-static json_t *by_name(const json_t *table, struct rt_bytes name) {
+static json_t *find_by_name(const json_t *table, struct rt_bytes name) {
     return name.size ? json_object_getn(table, (const char *)name.data, name.size) : NULL;
 }
 
@@ -216,12 +216,12 @@ static json_t *by_name(const json_t *table, struct rt_bytes name) {
 static json_t *root_find(struct loader *self, struct rt_bytes name, const json_t *scope) {
     if (!name.size) return json_object_get(scope, "root");
     registry_uri_resolve(rt_bytes_of(rt_json_text_of(scope, "uri")), name, &self->text);
-    json_t *found = by_name(self->identified, rt_buf_bytes(&self->text));
-    if (!found) found = by_name(self->named, name);
-    if (!found) found = by_name(self->named, rt_buf_bytes(&self->text));
+    json_t *found = find_by_name(self->identified, rt_buf_bytes(&self->text));
+    if (!found) found = find_by_name(self->named, name);
+    if (!found) found = find_by_name(self->named, rt_buf_bytes(&self->text));
     rt_bytes_strip(&name, "./");
-    if (!found) found = by_name(self->named, name);
-    return found ? found : by_name(self->identified, name);
+    if (!found) found = find_by_name(self->named, name);
+    return found ? found : find_by_name(self->identified, name);
 }
 
 // Returns the name of a meta-schema without its scheme; empty if the URI is that of none.
@@ -258,7 +258,7 @@ static bool meta_schema_resolve(struct loader *self, json_t *targets, const json
     if (!fragment.size)
         json_object_set_new(target, "type", json_pack("[s s]", "object", "boolean"));
     if (!target) return false;
-    address_set(targets, node, target);
+    by_address_set(targets, node, target);
     json_decref(target);
     return true;
 }
@@ -280,7 +280,7 @@ static rt_err ref_resolve(struct loader *self, json_t *targets, const json_t *no
         return rt_why_set(self->why, RT_EINVAL,
                           "The $ref \"%.200s\" is neither in the schema nor in its references",
                           ref);
-    address_set(targets, node, target);
+    by_address_set(targets, node, target);
     return schema_check(self, target, scope, 0);
 }
 
@@ -296,7 +296,7 @@ static rt_err chain_check(struct loader *self, const json_t *targets, const json
 // THE FORMAT
 
 // Makes the name, and the document's $id, refer to this document from now on.
-static void document_name(struct loader *self, const char *name, json_t *document) {
+static void document_register(struct loader *self, const char *name, json_t *document) {
     const char *uri = rt_json_text_of(registry_json_by_address(self->seen, document), "uri");
     json_object_set(self->named, name, document);
     json_object_del(self->identified, name);
@@ -305,12 +305,12 @@ static void document_name(struct loader *self, const char *name, json_t *documen
 
 // Binds the record's reference names again, since a source in between may have needed another
 // version of a reference.
-static void references_name(struct loader *self, const json_t *record) {
+static void references_register(struct loader *self, const json_t *record) {
     const json_t *references = json_object_get(record, "references");
     for (size_t i = 0; i < json_array_size(references); i++) {
         const json_t *reference = json_array_get(references, i);
         json_t *document = json_object_get(self->by_guid, rt_json_text_of(reference, "guid"));
-        if (document) document_name(self, rt_json_text_of(reference, "name"), document);
+        if (document) document_register(self, rt_json_text_of(reference, "name"), document);
     }
 }
 
@@ -322,8 +322,8 @@ static rt_err document_add(struct loader *self, struct registry_schema *schema,
     if (!document) return RT_EINVAL;
     json_t *scope = scope_new(document, RT_BYTES_LITERAL(""), document);
     json_array_append_new(schema->documents, document);
-    document_name(self, source->name, document);
-    references_name(self, source->record);
+    document_register(self, source->name, document);
+    references_register(self, source->record);
     json_object_set(self->by_guid, rt_json_text_of(source->record, "guid"), document);
     json_array_clear(self->refs);
     rt_err err = schema_check(self, document, scope, 0);

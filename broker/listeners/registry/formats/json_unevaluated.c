@@ -17,7 +17,7 @@ struct closing {
 
 // A part is binding if it is a writer's, and holds for all of the writer's values. Of other parts
 // only the names of the members count. A reader's parts are demands of their own.
-static void part_add(struct closing *self, json_t *part, bool is_binding) {
+static void subschema_add(struct closing *self, json_t *part, bool is_binding) {
     const uintptr_t key = (uintptr_t)part | is_binding;
     self->steps++;
     if (!json_is_object(part) || json_object_getn(self->seen, (const char *)&key, sizeof(key)))
@@ -26,21 +26,21 @@ static void part_add(struct closing *self, json_t *part, bool is_binding) {
     json_array_append_new(self->parts, json_pack("[O b]", part, is_binding));
 }
 
-static void parts_add(struct closing *self, const json_t *schema, bool is_binding) {
+static void subschemas_add(struct closing *self, const json_t *schema, bool is_binding) {
     static const char *const lists[] = {"allOf", "anyOf", "oneOf"};
     static const char *const conditions[] = {"if", "then", "else"};
     const char *name;
     json_t *part;
     size_t at;
-    part_add(self, registry_json_target_of(self->targets, schema), is_binding);
+    subschema_add(self, registry_json_target_of(self->targets, schema), is_binding);
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         json_array_foreach(json_object_get(schema, lists[i]), at, part)
-            part_add(self, part, is_binding && !i);
+            subschema_add(self, part, is_binding && !i);
     }
     for (size_t i = 0; i < sizeof(conditions) / sizeof(conditions[0]); i++)
-        part_add(self, json_object_get(schema, conditions[i]), false);
+        subschema_add(self, json_object_get(schema, conditions[i]), false);
     json_object_foreach(json_object_get(schema, "dependentSchemas"), name, part)
-        part_add(self, part, false);
+        subschema_add(self, part, false);
 }
 
 static void names_add(struct closing *self, json_t *all, json_t *members, bool is_binding) {
@@ -68,14 +68,14 @@ static void members_add(struct closing *self, const json_t *schema, bool is_bind
         self->has_all_items = true;
 }
 
-static void parts_visit(struct closing *self) {
+static void subschemas_visit(struct closing *self) {
     json_t *entry;
     size_t i;
     json_array_foreach(self->parts, i, entry) {
         const json_t *part = json_array_get(entry, 0);
         const bool is_binding = json_is_true(json_array_get(entry, 1));
         members_add(self, part, is_binding);
-        parts_add(self, part, is_binding);
+        subschemas_add(self, part, is_binding);
         if (json_object_get(part, "unevaluatedProperties")) self->has_all_properties = true;
         if (json_object_get(part, "unevaluatedItems")) self->has_all_items = true;
     }
@@ -113,8 +113,8 @@ json_t *registry_json_close(const json_t *schema, const json_t *const targets[2]
     json_t *closed = json_copy((json_t *)schema);
     json_t *target = registry_json_target_of(targets, schema);
     members_add(&self, schema, true);
-    parts_add(&self, schema, is_writer);
-    parts_visit(&self);
+    subschemas_add(&self, schema, is_writer);
+    subschemas_visit(&self);
     keywords_replace(&self, closed);
     if (target) {
         json_t *all = json_pack("[O]", target);

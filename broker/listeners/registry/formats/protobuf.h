@@ -140,7 +140,7 @@ const json_t *registry_pb_extension_named(const json_t *types, struct rt_bytes s
 const json_t *registry_pb_field_numbered(const json_t *types, const char *message,
                                          json_int_t number);
 // Returns the field of a linked message, or the value of an enum; NULL: none.
-const json_t *registry_pb_numbered(const json_t *node, json_int_t number);
+const json_t *registry_pb_find_by_number(const json_t *node, json_int_t number);
 
 // protobuf_option_encode.c. Appends the field that protoc makes of "NAME = VALUE" in options of the
 // type `message`. Returns false, and appends nothing, if the linked types do not define the option.

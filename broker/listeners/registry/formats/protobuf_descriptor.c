@@ -176,7 +176,7 @@ static json_t *value_read(struct reading *self, const struct registry_pb_member 
     return json_stringn((const char *)item->bytes.data, item->bytes.size);
 }
 
-static void custom_keep(json_t *options, struct rt_bytes encoded) {
+static void custom_option_add(json_t *options, struct rt_bytes encoded) {
     struct rt_buf text = {0};
     pb_text_print(encoded, false, &text);
     registry_pb_append(options, "custom", pb_bytes_json(rt_buf_bytes(&text)));
@@ -216,7 +216,7 @@ static json_t *node_read(struct reading *self, const struct registry_pb_member *
             json_object_set_new(node, member->name, value);
     }
     self->depth--;
-    if (encoded.size) custom_keep(node, rt_buf_bytes(&encoded));
+    if (encoded.size) custom_option_add(node, rt_buf_bytes(&encoded));
     rt_buf_fini(&encoded);
     if (!rt_reader_failed(&r)) return node;
     json_decref(node);

@@ -22,8 +22,8 @@ static rt_err refuse(struct linker *self, const char *name, const char *problem)
 }
 
 // With `enters`, each item is the scope while it is visited.
-static rt_err each(struct linker *self, const json_t *parent, const char *member, bool enters,
-                   node_fn *visit) {
+static rt_err children_visit(struct linker *self, const json_t *parent, const char *member,
+                             bool enters, node_fn *visit) {
     const json_t *list = json_object_get(parent, member);
     const size_t size = self->scope.size;
     rt_err err = RT_OK;
@@ -38,7 +38,7 @@ static rt_err each(struct linker *self, const json_t *parent, const char *member
 
 // NUMBERS
 
-const json_t *registry_pb_numbered(const json_t *node, json_int_t number) {
+const json_t *registry_pb_find_by_number(const json_t *node, json_int_t number) {
     return json_object_getn(json_object_get(node, "by_number"), (const char *)&number,
                             sizeof(number));
 }
@@ -48,7 +48,7 @@ void registry_pb_fields_add(json_t *message, const json_t *other) {
     size_t i;
     json_array_foreach(json_object_get(other, "field"), i, field) {
         const json_int_t number = pb_int(field, "number");
-        if (registry_pb_numbered(message, number)) continue;
+        if (registry_pb_find_by_number(message, number)) continue;
         json_object_setn_nocheck(json_object_get(message, "by_number"), (const char *)&number,
                                  sizeof(number), field);
         json_object_set(json_object_get(message, "by_name"), rt_json_text_of(field, "name"), field);
@@ -82,7 +82,7 @@ static rt_err members_index(struct linker *self, json_t *owner, bool is_enum) {
     json_array_foreach(json_object_get(owner, is_enum ? "value" : "field"), i, item) {
         const char *name = rt_json_text_of(item, "name");
         const json_int_t number = pb_int(item, "number");
-        const bool is_taken = registry_pb_numbered(owner, number);
+        const bool is_taken = registry_pb_find_by_number(owner, number);
         if (json_object_get(names, name))
             err = refuse(self, name, "is reserved, or is used twice");
         else if ((is_taken && !has_aliases) || is_reserved(owner, number, is_enum))
@@ -100,7 +100,7 @@ static rt_err members_index(struct linker *self, json_t *owner, bool is_enum) {
 
 // DECLARING
 
-static bool is_valid_entry(const json_t *message) {
+static bool is_valid_map_entry(const json_t *message) {
     const json_t *fields = json_object_get(message, "field"), *key = json_array_get(fields, 0);
     const json_int_t type = pb_int(key, "type");
     return json_array_size(fields) == 2 && pb_int(key, "number") == 1 &&
@@ -114,7 +114,7 @@ static rt_err type_declare(struct linker *self, json_t *node) {
     if (self->scope.size > REGISTRY_PB_NAME_MAX)
         return rt_why_set(self->why, RT_EINVAL, "The full name of \"%.100s\" has over %d bytes",
                           name, REGISTRY_PB_NAME_MAX);
-    if (pb_is_map_entry(node) && !is_valid_entry(node))
+    if (pb_is_map_entry(node) && !is_valid_map_entry(node))
         return refuse(self, name, "is a map without a valid key and value");
     const json_t *known = json_object_getn(self->types, full, self->scope.size);
     if (self->origin == PB_BUILT_IN) json_object_set_new(node, "is_built_in", json_true());
@@ -123,8 +123,8 @@ static rt_err type_declare(struct linker *self, json_t *node) {
     else if (self->origin == PB_OWN)
         return refuse(self, name, "is defined twice");
     rt_err err = members_index(self, node, json_object_get(node, "value") != NULL);
-    if (!err) err = each(self, node, "nested_type", true, type_declare);
-    return err ? err : each(self, node, "enum_type", true, type_declare);
+    if (!err) err = children_visit(self, node, "nested_type", true, type_declare);
+    return err ? err : children_visit(self, node, "enum_type", true, type_declare);
 }
 
 // RESOLVING
@@ -209,7 +209,7 @@ const json_t *registry_pb_extension_named(const json_t *types, struct rt_bytes s
 
 const json_t *registry_pb_field_numbered(const json_t *types, const char *message,
                                          json_int_t number) {
-    const json_t *field = registry_pb_numbered(json_object_get(types, message), number);
+    const json_t *field = registry_pb_find_by_number(json_object_get(types, message), number);
     if (field) return field;
     json_t *key = number_key(message, number);
     field = json_object_get(types, json_string_value(key));
@@ -218,9 +218,9 @@ const json_t *registry_pb_field_numbered(const json_t *types, const char *messag
 }
 
 static rt_err message_resolve(struct linker *self, json_t *message) {
-    rt_err err = each(self, message, "field", false, field_resolve);
-    if (!err) err = each(self, message, "extension", false, extension_resolve);
-    return err ? err : each(self, message, "nested_type", true, message_resolve);
+    rt_err err = children_visit(self, message, "field", false, field_resolve);
+    if (!err) err = children_visit(self, message, "extension", false, extension_resolve);
+    return err ? err : children_visit(self, message, "nested_type", true, message_resolve);
 }
 
 static rt_err method_resolve(struct linker *self, json_t *method) {
@@ -230,7 +230,7 @@ static rt_err method_resolve(struct linker *self, json_t *method) {
 }
 
 static rt_err service_resolve(struct linker *self, json_t *service) {
-    return each(self, service, "method", false, method_resolve);
+    return children_visit(self, service, "method", false, method_resolve);
 }
 
 rt_err registry_pb_link(json_t *file, json_t *types, enum registry_pb_origin origin,
@@ -239,11 +239,11 @@ rt_err registry_pb_link(json_t *file, json_t *types, enum registry_pb_origin ori
         .types = types, .origin = origin, .is_proto3 = pb_is_proto3(file), .why = why};
     const char *package = rt_json_text_of(file, "package");
     rt_buf_print(&self.scope, "%s%s", *package ? "." : "", package);
-    rt_err err = each(&self, file, "message_type", true, type_declare);
-    if (!err) err = each(&self, file, "enum_type", true, type_declare);
-    if (!err) err = each(&self, file, "message_type", true, message_resolve);
-    if (!err) err = each(&self, file, "extension", false, extension_resolve);
-    if (!err) err = each(&self, file, "service", false, service_resolve);
+    rt_err err = children_visit(&self, file, "message_type", true, type_declare);
+    if (!err) err = children_visit(&self, file, "enum_type", true, type_declare);
+    if (!err) err = children_visit(&self, file, "message_type", true, message_resolve);
+    if (!err) err = children_visit(&self, file, "extension", false, extension_resolve);
+    if (!err) err = children_visit(&self, file, "service", false, service_resolve);
     rt_buf_fini(&self.scope);
     rt_buf_fini(&self.name);
     return err;

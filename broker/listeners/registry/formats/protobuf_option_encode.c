@@ -11,15 +11,15 @@ struct encoder {
     unsigned depth;
 };
 
-static bool take(struct encoder *self, const char *token) {
-    return pb_tokens_take(&self->in, token);
+static bool token_accept(struct encoder *self, const char *token) {
+    return pb_tokens_accept(&self->in, token);
 }
 
 static void check(struct encoder *self, bool condition) {
     if (!condition) pb_tokens_fail(&self->in, "the option is not valid");
 }
 
-static struct rt_bytes word_take(struct encoder *self) {
+static struct rt_bytes word_read(struct encoder *self) {
     check(self, self->in.kind == PB_WORD);
     const struct rt_bytes word = self->in.token;
     pb_tokens_next(&self->in);
@@ -52,7 +52,7 @@ static uint64_t integer_read(struct encoder *self, json_int_t type) {
         type == PB_UINT32 || type == PB_UINT64 || type == PB_FIXED32 || type == PB_FIXED64;
     const bool is_wide = type == PB_INT64 || type == PB_UINT64 || type == PB_SINT64 ||
                          pb_wire_of(type) == PROTO_PB_FIXED64;
-    const bool is_negative = !is_unsigned && take(self, "-");
+    const bool is_negative = !is_unsigned && token_accept(self, "-");
     const uint64_t most = (is_wide ? UINT64_MAX : UINT32_MAX) >> (is_unsigned ? 0 : 1);
     uint64_t value = 0;
     check(self, pb_tokens_unsigned(&self->in, &value) && value <= most + is_negative);
@@ -76,10 +76,13 @@ static uint64_t number_read(struct encoder *self, const json_t *field) {
     if (type == PB_DOUBLE || type == PB_FLOAT) return real_read(self, type == PB_DOUBLE);
     if (type == PB_ENUM && self->in.kind == PB_WORD)
         return (uint64_t)pb_int(
-            member_find(self, rt_json_text_of(field, "type_name"), word_take(self)), "number");
+            member_find(self, rt_json_text_of(field, "type_name"), word_read(self)), "number");
     if (type != PB_BOOL) return integer_read(self, type);
-    if (take(self, "true") || take(self, "True") || take(self, "t") || take(self, "1")) return 1;
-    check(self, take(self, "false") || take(self, "False") || take(self, "f") || take(self, "0"));
+    if (token_accept(self, "true") || token_accept(self, "True") || token_accept(self, "t") ||
+        token_accept(self, "1"))
+        return 1;
+    check(self, token_accept(self, "false") || token_accept(self, "False") ||
+                    token_accept(self, "f") || token_accept(self, "0"));
     return 0;
 }
 
@@ -113,13 +116,13 @@ static void value_encode(struct encoder *self, const json_t *field, struct rt_bu
 
 // Reads the rest of [HOST/TYPE] { ... }, which are the two fields of an Any.
 static void any_encode(struct encoder *self, struct rt_bytes host, struct rt_buf *out) {
-    const struct rt_bytes name = word_take(self);
+    const struct rt_bytes name = word_read(self);
     struct rt_buf url = {0}, type = {0}, value = {0};
     rt_buf_print(&type, ".%.*s", (int)name.size, (const char *)name.data);
     rt_buf_print(&url, "%.*s/%s", (int)host.size, (const char *)host.data,
                  (const char *)type.data + 1);
-    check(self, take(self, "]"));
-    take(self, ":");
+    check(self, token_accept(self, "]"));
+    token_accept(self, ":");
     message_encode(self, (const char *)type.data, &value);
     bytes_write(1, &url, out);
     bytes_write(2, &value, out);
@@ -127,28 +130,28 @@ static void any_encode(struct encoder *self, struct rt_bytes host, struct rt_buf
 }
 
 static void member_encode(struct encoder *self, const char *message, struct rt_buf *out) {
-    const bool is_bracketed = take(self, "[");
-    const struct rt_bytes name = word_take(self);
-    if (is_bracketed && strcmp(message, ".google.protobuf.Any") == 0 && take(self, "/"))
+    const bool is_bracketed = token_accept(self, "[");
+    const struct rt_bytes name = word_read(self);
+    if (is_bracketed && strcmp(message, ".google.protobuf.Any") == 0 && token_accept(self, "/"))
         return any_encode(self, name, out);
     const json_t *field =
         is_bracketed ? extension_find(self, message, name) : member_find(self, message, name);
-    check(self, !is_bracketed || take(self, "]"));
-    take(self, ":");
-    if (!take(self, "[")) return value_encode(self, field, out);
-    if (take(self, "]")) return;
+    check(self, !is_bracketed || token_accept(self, "]"));
+    token_accept(self, ":");
+    if (!token_accept(self, "[")) return value_encode(self, field, out);
+    if (token_accept(self, "]")) return;
     do {
         value_encode(self, field, out);
-    } while (take(self, ","));
-    check(self, take(self, "]"));
+    } while (token_accept(self, ","));
+    check(self, token_accept(self, "]"));
 }
 
 static void message_encode(struct encoder *self, const char *message, struct rt_buf *out) {
-    const bool is_angled = take(self, "<");
-    check(self, ++self->depth <= REGISTRY_PB_DEPTH_MAX && (is_angled || take(self, "{")));
-    while (!self->in.has_failed && !take(self, is_angled ? ">" : "}")) {
+    const bool is_angled = token_accept(self, "<");
+    check(self, ++self->depth <= REGISTRY_PB_DEPTH_MAX && (is_angled || token_accept(self, "{")));
+    while (!self->in.has_failed && !token_accept(self, is_angled ? ">" : "}")) {
         member_encode(self, message, out);
-        if (!take(self, ",")) take(self, ";");
+        if (!token_accept(self, ",")) token_accept(self, ";");
     }
     self->depth--;
 }
@@ -158,17 +161,17 @@ static void path_encode(struct encoder *self, const char *message, struct rt_byt
                         struct rt_buf *out) {
     const json_t *field = NULL;
     struct rt_buf inner = {0};
-    if (!word.size && self->in.kind == PB_WORD) word = word_take(self);
+    if (!word.size && self->in.kind == PB_WORD) word = word_read(self);
     rt_bytes_strip(&word, ".");
     if (word.size) {
         field = member_find(self, message, proto_text_take(&word, '.'));
-    } else if (take(self, "(")) {
-        field = extension_find(self, message, word_take(self));
-        check(self, take(self, ")"));
+    } else if (token_accept(self, "(")) {
+        field = extension_find(self, message, word_read(self));
+        check(self, token_accept(self, ")"));
     }
     check(self, field && ++self->depth <= REGISTRY_PB_DEPTH_MAX);
     if (self->in.has_failed) return;
-    if (!word.size && take(self, "=")) return value_encode(self, field, out);
+    if (!word.size && token_accept(self, "=")) return value_encode(self, field, out);
     check(self, pb_int(field, "type") == PB_MESSAGE);
     path_encode(self, rt_json_text_of(field, "type_name"), word, &inner);
     bytes_write(pb_int(field, "number"), &inner, out);

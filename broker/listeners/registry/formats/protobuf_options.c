@@ -53,7 +53,7 @@ static bool items_read(struct rt_bytes bytes, struct rt_buf *memory, struct item
 }
 
 // Takes the first items, which have this number.
-static struct items items_take(struct items *items, uint32_t number) {
+static struct items items_with_number(struct items *items, uint32_t number) {
     const struct item *first = items->at;
     while (items->at < items->end && items->at->of.number == number) items->at++;
     return (struct items){first, items->at};
@@ -67,7 +67,7 @@ static bool message_print(struct linking *self, const char *message, struct rt_b
 static void number_print(const struct linking *self, const json_t *field, uint64_t bits,
                          struct rt_buf *out) {
     const json_int_t type = pb_int(field, "type");
-    const json_t *named = registry_pb_numbered(
+    const json_t *named = registry_pb_find_by_number(
         json_object_get(self->types, rt_json_text_of(field, "type_name")), (int32_t)bits);
     if (type == PB_DOUBLE || type == PB_FLOAT)
         return pb_real_print(pb_real_of(bits, type == PB_DOUBLE), type == PB_DOUBLE, out);
@@ -200,7 +200,7 @@ static bool message_print(struct linking *self, const char *message, struct rt_b
         number = is_entry ? number + 1 : items.at->of.number;
         const json_t *field = registry_pb_field_numbered(self->types, message, number);
         json_array_clear(texts);
-        is_valid = field_add(self, field, items_take(&items, number), is_entry, texts) &&
+        is_valid = field_add(self, field, items_with_number(&items, number), is_entry, texts) &&
                    member_print(self, field, texts, out);
     }
     rt_buf_print(out, "%s}", out->size > 1 ? " " : "");
@@ -217,7 +217,7 @@ static void tokens_print(struct rt_bytes text, struct rt_buf *out) {
     struct pb_tokens in;
     struct rt_buf string = {0};
     for (pb_tokens_start(&in, text, NULL); in.kind != PB_END;) {
-        if (pb_tokens_take(&in, ",") || pb_tokens_take(&in, ";") || pb_tokens_take(&in, ":"))
+        if (pb_tokens_accept(&in, ",") || pb_tokens_accept(&in, ";") || pb_tokens_accept(&in, ":"))
             continue;
         rt_buf_clear(&string);
         if (in.kind == PB_TEXT) {
@@ -247,7 +247,7 @@ static bool has_source_retention(const json_t *field) {
     }
     json_array_foreach(json_object_get(options, "written"), i, written) {
         pb_tokens_start(&in, pb_bytes_of(written), NULL);
-        if (pb_tokens_take(&in, "retention") && pb_tokens_take(&in, "="))
+        if (pb_tokens_accept(&in, "retention") && pb_tokens_accept(&in, "="))
             return pb_tokens_are_at(&in, "RETENTION_SOURCE");
     }
     return false;
@@ -298,7 +298,7 @@ static void options_link(struct linking *self, json_t *options, const char *mess
     }
     items_read(rt_buf_bytes(&encoded), &memory, &items);  // they were read or written before
     while (items.at < items.end) {
-        struct items option = items_take(&items, items.at->of.number);
+        struct items option = items_with_number(&items, items.at->of.number);
         if (option_add(self, message, option, lines)) continue;
         for (; option.at < option.end; option.at++)
             registry_pb_item_write(&option.at->of, &undefined);

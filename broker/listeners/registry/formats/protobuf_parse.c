@@ -14,8 +14,8 @@ struct parser {
     unsigned depth;
 };
 
-static bool take(struct parser *self, const char *token) {
-    return pb_tokens_take(&self->in, token);
+static bool token_accept(struct parser *self, const char *token) {
+    return pb_tokens_accept(&self->in, token);
 }
 
 static void expect(struct parser *self, const char *token) {
@@ -28,10 +28,10 @@ static void fail(struct parser *self, const char *problem) {
 
 // Skips empty statements. Returns false behind the closing brace, and after an error.
 static bool block_continues(struct parser *self) {
-    while (take(self, ";")) {
+    while (token_accept(self, ";")) {
     }
     if (self->in.kind == PB_END) expect(self, "}");
-    return !self->in.has_failed && !take(self, "}");
+    return !self->in.has_failed && !token_accept(self, "}");
 }
 
 // VALUES. After an error these functions return some value of the right type.
@@ -72,7 +72,7 @@ static json_t *type_name_read(struct parser *self) {
 }
 
 static json_int_t integer_read(struct parser *self, json_int_t least, json_int_t most) {
-    const bool is_negative = take(self, "-");
+    const bool is_negative = token_accept(self, "-");
     uint64_t digits = 0;
     const bool is_read = pb_tokens_unsigned(&self->in, &digits) && digits <= UINT32_MAX;
     const json_int_t value = !is_read ? 0 : is_negative ? -(json_int_t)digits : (json_int_t)digits;
@@ -97,7 +97,7 @@ static size_t scope_open(struct parser *self, const json_t *node) {
 
 // OPTIONS
 
-static void token_keep(struct parser *self) {
+static void token_copy(struct parser *self) {
     rt_buf_append(self->custom, self->in.token);
     rt_buf_print(self->custom, " ");
     self->kept_end = self->in.token.data + self->in.token.size;
@@ -127,15 +127,15 @@ static void custom_option_read(struct parser *self, json_t *owner) {
         fail(self, "the name of an option is expected");
     while (self->in.kind == PB_WORD || pb_tokens_are_at(&self->in, "(") ||
            pb_tokens_are_at(&self->in, ")"))
-        token_keep(self);
+        token_copy(self);
     expect(self, "=");
-    if (pb_tokens_are_at(&self->in, "-") || pb_tokens_are_at(&self->in, "+")) token_keep(self);
+    if (pb_tokens_are_at(&self->in, "-") || pb_tokens_are_at(&self->in, "+")) token_copy(self);
     do {
         braces += pb_tokens_are_at(&self->in, "{");
         if (self->in.kind == PB_END || (!braces && self->in.kind == PB_SIGN))
             return fail(self, "the value of an option is expected");
         braces -= pb_tokens_are_at(&self->in, "}");
-        token_keep(self);
+        token_copy(self);
     } while (braces || self->in.kind == PB_TEXT);
     registry_pb_append(options_of(owner), "written",
                        pb_bytes_json(RT_BYTES(start, (size_t)(self->kept_end - start))));
@@ -143,10 +143,11 @@ static void custom_option_read(struct parser *self, json_t *owner) {
 
 static json_t *option_value_read(struct parser *self, const struct registry_pb_member *member) {
     if (member->kind == PB_IS_TEXT) return text_read(self);
-    if (member->kind == PB_IS_BOOL && take(self, "true")) return json_true();
-    if (member->kind == PB_IS_BOOL && take(self, "false")) return json_false();
+    if (member->kind == PB_IS_BOOL && token_accept(self, "true")) return json_true();
+    if (member->kind == PB_IS_BOOL && token_accept(self, "false")) return json_false();
     for (size_t i = 0; i < sizeof(member->words) / sizeof(member->words[0]); i++) {
-        if (member->words[i] && take(self, member->words[i])) return json_integer((json_int_t)i);
+        if (member->words[i] && token_accept(self, member->words[i]))
+            return json_integer((json_int_t)i);
     }
     fail(self, "the option has no such value");
     return json_false();
@@ -154,15 +155,15 @@ static json_t *option_value_read(struct parser *self, const struct registry_pb_m
 
 static void option_read(struct parser *self, json_t *owner,
                         const struct registry_pb_member *members) {
-    while (members->name && !take(self, members->name)) members++;
+    while (members->name && !token_accept(self, members->name)) members++;
     if (!members->name) return custom_option_read(self, owner);
     expect(self, "=");
     json_object_set_new(options_of(owner), members->name, option_value_read(self, members));
 }
 
-static bool option_statement_take(struct parser *self, json_t *owner,
-                                  const struct registry_pb_member *members) {
-    if (!take(self, "option")) return false;
+static bool option_statement_accept(struct parser *self, json_t *owner,
+                                    const struct registry_pb_member *members) {
+    if (!token_accept(self, "option")) return false;
     option_read(self, owner, members);
     expect(self, ";");
     return true;
@@ -186,7 +187,7 @@ static json_t *default_read(struct parser *self, json_int_t type) {
     if (self->is_proto3) fail(self, "proto3 has no defaults");
     if (type == PB_STRING) return text_read(self);
     if (type == PB_BYTES) return bytes_default_read(self);
-    if (take(self, "-")) rt_buf_print(&self->text, "-");
+    if (token_accept(self, "-")) rt_buf_print(&self->text, "-");
     if (pb_tokens_unsigned(&self->in, &number)) {
         rt_buf_print(&self->text, "%" PRIu64, number);
     } else if (self->in.kind == PB_WORD || self->in.kind == PB_NUMBER) {
@@ -202,18 +203,18 @@ static json_t *default_read(struct parser *self, json_int_t type) {
 static void option_list_read(struct parser *self, json_t *owner,
                              const struct registry_pb_member *members) {
     const bool is_field = members == registry_pb_field_options;
-    if (!take(self, "[")) return expect(self, ";");
+    if (!token_accept(self, "[")) return expect(self, ";");
     do {
-        if (is_field && take(self, "default")) {
+        if (is_field && token_accept(self, "default")) {
             expect(self, "=");
             json_object_set_new(owner, "default_value", default_read(self, pb_int(owner, "type")));
-        } else if (is_field && take(self, "json_name")) {
+        } else if (is_field && token_accept(self, "json_name")) {
             expect(self, "=");
             json_object_set_new(owner, "json_name", text_read(self));
         } else {
             option_read(self, owner, members);
         }
-    } while (take(self, ","));
+    } while (token_accept(self, ","));
     expect(self, "]");
     expect(self, ";");
 }
@@ -238,12 +239,13 @@ static void ranges_read(struct parser *self, json_t *owner, const char *member, 
     do {
         const json_int_t start = integer_read(self, is_of_enum ? INT32_MIN : 1, most);
         json_int_t end = start;
-        if (take(self, "to")) end = take(self, "max") ? most : integer_read(self, start, most);
+        if (token_accept(self, "to"))
+            end = token_accept(self, "max") ? most : integer_read(self, start, most);
         registry_pb_append(owner, member,
                            json_pack("{s:I, s:I}", "start", start, "end", end + !is_of_enum));
         if (json_array_size(json_object_get(owner, member)) > REGISTRY_PB_RANGES_MAX)
             fail(self, "there are more than 1000 ranges");
-    } while (take(self, ","));
+    } while (token_accept(self, ","));
     range_options_read(self, owner, first);
 }
 
@@ -251,7 +253,7 @@ static void reserved_read(struct parser *self, json_t *owner, bool is_of_enum) {
     if (self->in.kind != PB_TEXT) return ranges_read(self, owner, "reserved_range", is_of_enum);
     do {
         registry_pb_append(owner, "reserved_name", text_read(self));
-    } while (take(self, ","));
+    } while (token_accept(self, ","));
     expect(self, ";");
 }
 
@@ -260,7 +262,7 @@ static void reserved_read(struct parser *self, json_t *owner, bool is_of_enum) {
 static void type_read(struct parser *self, json_t *field) {
     if (pb_tokens_are_at(&self->in, "group")) fail(self, "groups are not supported");
     for (unsigned type = 0; type < PB_TYPES; type++) {
-        if (!registry_pb_scalars[type] || !take(self, registry_pb_scalars[type])) continue;
+        if (!registry_pb_scalars[type] || !token_accept(self, registry_pb_scalars[type])) continue;
         json_object_set_new(field, "type", json_integer(type));
         return;
     }
@@ -280,11 +282,11 @@ static json_t *field_add(json_t *parent, const char *member, enum registry_pb_la
 }
 
 static json_t *field_read(struct parser *self, json_t *parent, const char *member) {
-    const bool is_optional = take(self, "optional");
+    const bool is_optional = token_accept(self, "optional");
     enum registry_pb_label label = PB_OPTIONAL;
-    if (!is_optional && take(self, "repeated"))
+    if (!is_optional && token_accept(self, "repeated"))
         label = PB_REPEATED;
-    else if (!is_optional && take(self, "required"))
+    else if (!is_optional && token_accept(self, "required"))
         label = PB_REQUIRED;
     else if (!is_optional && !self->is_proto3)
         fail(self, "a field of proto2 must be required, optional or repeated");
@@ -324,7 +326,7 @@ static void oneof_read(struct parser *self, json_t *message) {
     json_t *oneof = named_add(self, message, "oneof_decl");
     expect(self, "{");
     while (block_continues(self)) {
-        if (option_statement_take(self, oneof, registry_pb_no_options)) continue;
+        if (option_statement_accept(self, oneof, registry_pb_no_options)) continue;
         field = field_add(message, "field", PB_OPTIONAL);
         json_object_set(field, "oneof_index", index);
         type_read(self, field);
@@ -360,8 +362,8 @@ static void enum_read(struct parser *self, json_t *parent) {
     json_t *node = named_add(self, parent, "enum_type");
     const size_t outer = scope_open(self, node);
     while (block_continues(self)) {
-        if (option_statement_take(self, node, registry_pb_enum_options)) continue;
-        if (take(self, "reserved")) {
+        if (option_statement_accept(self, node, registry_pb_enum_options)) continue;
+        if (token_accept(self, "reserved")) {
             reserved_read(self, node, true);
             continue;
         }
@@ -381,21 +383,21 @@ static void message_read(struct parser *self, json_t *parent, const char *member
         fail(self, "messages are nested over 32 levels deep");
     const size_t outer = scope_open(self, message);
     while (block_continues(self)) {
-        if (take(self, "message"))
+        if (token_accept(self, "message"))
             message_read(self, message, "nested_type");
-        else if (take(self, "enum"))
+        else if (token_accept(self, "enum"))
             enum_read(self, message);
-        else if (take(self, "oneof"))
+        else if (token_accept(self, "oneof"))
             oneof_read(self, message);
-        else if (take(self, "map"))
+        else if (token_accept(self, "map"))
             map_read(self, message);
-        else if (take(self, "reserved"))
+        else if (token_accept(self, "reserved"))
             reserved_read(self, message, false);
-        else if (take(self, "extensions"))
+        else if (token_accept(self, "extensions"))
             ranges_read(self, message, "extension_range", false);
-        else if (take(self, "extend"))
+        else if (token_accept(self, "extend"))
             extend_read(self, message);
-        else if (!option_statement_take(self, message, registry_pb_message_options))
+        else if (!option_statement_accept(self, message, registry_pb_message_options))
             field_read(self, message, "field");
     }
     optional_oneofs_add(message);
@@ -406,7 +408,7 @@ static void message_read(struct parser *self, json_t *parent, const char *member
 static void argument_read(struct parser *self, json_t *method, const char *type,
                           const char *streaming) {
     expect(self, "(");
-    if (take(self, "stream")) json_object_set_new(method, streaming, json_true());
+    if (token_accept(self, "stream")) json_object_set_new(method, streaming, json_true());
     json_object_set_new(method, type, type_name_read(self));
     expect(self, ")");
 }
@@ -415,16 +417,16 @@ static void service_read(struct parser *self, json_t *file) {
     json_t *service = named_add(self, file, "service");
     const size_t outer = scope_open(self, service);
     while (block_continues(self)) {
-        if (option_statement_take(self, service, registry_pb_service_options)) continue;
+        if (option_statement_accept(self, service, registry_pb_service_options)) continue;
         expect(self, "rpc");
         json_t *method = named_add(self, service, "method");
         argument_read(self, method, "input_type", "client_streaming");
         expect(self, "returns");
         argument_read(self, method, "output_type", "server_streaming");
-        if (take(self, ";")) continue;
+        if (token_accept(self, ";")) continue;
         expect(self, "{");
         while (block_continues(self)) {
-            if (!option_statement_take(self, method, registry_pb_method_options))
+            if (!option_statement_accept(self, method, registry_pb_method_options))
                 expect(self, "option");
         }
     }
@@ -435,7 +437,7 @@ static void service_read(struct parser *self, json_t *file) {
 
 static void syntax_read(struct parser *self, json_t *file) {
     if (pb_tokens_are_at(&self->in, "edition")) fail(self, "editions are not supported");
-    if (!take(self, "syntax")) return;
+    if (!token_accept(self, "syntax")) return;
     expect(self, "=");
     json_object_set_new(file, "syntax", text_read(self));
     self->is_proto3 = pb_is_proto3(file);
@@ -446,10 +448,10 @@ static void syntax_read(struct parser *self, json_t *file) {
 
 static void import_read(struct parser *self, json_t *file) {
     const size_t index = json_array_size(json_object_get(file, "dependency"));
-    if (take(self, "public"))
+    if (token_accept(self, "public"))
         registry_pb_append(file, "public_dependency", json_integer((json_int_t)index));
     else
-        take(self, "weak");
+        token_accept(self, "weak");
     registry_pb_append(file, "dependency", text_read(self));
     expect(self, ";");
 }
@@ -468,19 +470,20 @@ rt_err registry_pb_parse(struct rt_bytes text, bool is_printed, json_t **file,
     pb_tokens_start(&self->in, text, why);
     syntax_read(self, *file);
     while (self->in.kind != PB_END) {
-        if (take(self, "message"))
+        if (token_accept(self, "message"))
             message_read(self, *file, "message_type");
-        else if (take(self, "enum"))
+        else if (token_accept(self, "enum"))
             enum_read(self, *file);
-        else if (take(self, "import"))
+        else if (token_accept(self, "import"))
             import_read(self, *file);
-        else if (take(self, "package"))
+        else if (token_accept(self, "package"))
             package_read(self, *file);
-        else if (take(self, "service"))
+        else if (token_accept(self, "service"))
             service_read(self, *file);
-        else if (take(self, "extend"))
+        else if (token_accept(self, "extend"))
             extend_read(self, *file);
-        else if (!take(self, ";") && !option_statement_take(self, *file, registry_pb_file_options))
+        else if (!token_accept(self, ";") &&
+                 !option_statement_accept(self, *file, registry_pb_file_options))
             fail(self, "a message, an enum or another statement of a file is expected");
     }
     rt_buf_fini(&self->text);

@@ -71,7 +71,7 @@ static void option_put(struct printer *self, const struct registry_pb_member *me
         self->problem = "an option with an unknown value";
 }
 
-static const json_t *custom_of(const json_t *owner) {
+static const json_t *custom_options_of(const json_t *owner) {
     return json_object_get(json_object_get(owner, "options"), "custom");
 }
 
@@ -84,9 +84,9 @@ static void option_lines_put(struct printer *self, const json_t *owner,
         option_put(self, members, value);
         put(self, ";\n");
     }
-    for (size_t i = 0; i < json_array_size(custom_of(owner)); i++) {
+    for (size_t i = 0; i < json_array_size(custom_options_of(owner)); i++) {
         line_begin(self, "option ");
-        put(self, json_string_value(json_array_get(custom_of(owner), i)));
+        put(self, json_string_value(json_array_get(custom_options_of(owner), i)));
         put(self, ";\n");
     }
 }
@@ -98,8 +98,9 @@ static void list_continue(struct printer *self, bool *is_open, const char *text)
 
 // Prints the custom options, and the end of the statement.
 static void list_end(struct printer *self, const json_t *node, bool is_open) {
-    for (size_t i = 0; i < json_array_size(custom_of(node)); i++)
-        list_continue(self, &is_open, json_string_value(json_array_get(custom_of(node), i)));
+    for (size_t i = 0; i < json_array_size(custom_options_of(node)); i++)
+        list_continue(self, &is_open,
+                      json_string_value(json_array_get(custom_options_of(node), i)));
     put(self, is_open ? "];\n" : ";\n");
 }
 

@@ -108,7 +108,7 @@ bool pb_tokens_are_at(const struct pb_tokens *self, const char *token) {
     return rt_bytes_equal(self->token, rt_bytes_of(token));
 }
 
-bool pb_tokens_take(struct pb_tokens *self, const char *token) {
+bool pb_tokens_accept(struct pb_tokens *self, const char *token) {
     if (!pb_tokens_are_at(self, token)) return false;
     pb_tokens_next(self);
     return true;
@@ -116,7 +116,7 @@ bool pb_tokens_take(struct pb_tokens *self, const char *token) {
 
 void pb_tokens_expect(struct pb_tokens *self, const char *token) {
     char problem[32];
-    if (pb_tokens_take(self, token)) return;
+    if (pb_tokens_accept(self, token)) return;
     snprintf(problem, sizeof(problem), "'%s' is expected", token);
     pb_tokens_fail(self, problem);
 }
@@ -124,7 +124,7 @@ void pb_tokens_expect(struct pb_tokens *self, const char *token) {
 // LITERALS
 
 // Takes up to `count` digits, as long as the value fits.
-static uint64_t digits_take(struct rt_bytes *text, unsigned base, size_t count) {
+static uint64_t digits_read(struct rt_bytes *text, unsigned base, size_t count) {
     uint64_t value = 0;
     for (; count && text->size; count--) {
         const int digit = rt_hex_digit(text->data[0]);
@@ -137,7 +137,7 @@ static uint64_t digits_take(struct rt_bytes *text, unsigned base, size_t count) 
 }
 
 // `text` begins behind the backslash, and is not empty.
-static bool escape_take(struct rt_bytes *text, struct rt_buf *out) {
+static bool escape_decode(struct rt_bytes *text, struct rt_buf *out) {
     static const char letters[] = "abfnrtv\\'\"?", meanings[] = "\a\b\f\n\r\t\v\\'\"?";
     const uint8_t c = text->data[0];
     const char *letter = memchr(letters, c, sizeof(letters) - 1);
@@ -147,11 +147,11 @@ static bool escape_take(struct rt_bytes *text, struct rt_buf *out) {
     if (letter) {
         bytes[0] = (uint8_t)meanings[letter - letters];
     } else if (c >= '0' && c <= '7') {
-        bytes[0] = (uint8_t)digits_take(text, 8, 3);
+        bytes[0] = (uint8_t)digits_read(text, 8, 3);
     } else if ((c | 0x20) == 'x') {
-        bytes[0] = (uint8_t)digits_take(text, 16, 2);
+        bytes[0] = (uint8_t)digits_read(text, 16, 2);
     } else {
-        const uint64_t code = digits_take(text, 16, c == 'u' ? 4 : 8);
+        const uint64_t code = digits_read(text, 16, c == 'u' ? 4 : 8);
         if ((c | 0x20) != 'u' || code > 0x10FFFF || (code >= 0xD800 && code < 0xE000)) return false;
         size = rt_utf8_encode((uint32_t)code, bytes);
     }
@@ -168,7 +168,7 @@ void pb_tokens_text(struct pb_tokens *self, struct rt_buf *out) {
             text = rt_bytes_skip(text, 1);
             if (c != '\\')
                 rt_buf_append(out, RT_BYTES(&c, 1));
-            else if (!text.size || !escape_take(&text, out))
+            else if (!text.size || !escape_decode(&text, out))
                 return pb_tokens_fail(self, "an escape is not valid");
         }
     }
@@ -179,13 +179,13 @@ bool pb_tokens_unsigned(struct pb_tokens *self, uint64_t *value) {
     if (self->kind != PB_NUMBER) return false;
     const bool is_hex = rt_bytes_strip(&text, "0x") || rt_bytes_strip(&text, "0X");
     if (!text.size) return false;
-    *value = digits_take(&text, is_hex ? 16 : text.data[0] == '0' ? 8 : 10, text.size);
+    *value = digits_read(&text, is_hex ? 16 : text.data[0] == '0' ? 8 : 10, text.size);
     if (!text.size) pb_tokens_next(self);
     return !text.size;
 }
 
 bool pb_tokens_real(struct pb_tokens *self, double *value) {
-    const bool is_negative = pb_tokens_take(self, "-");
+    const bool is_negative = pb_tokens_accept(self, "-");
     uint64_t whole = 0;
     bool is_read = pb_tokens_unsigned(self, &whole);
     *value = (double)whole;
@@ -218,7 +218,7 @@ static void literal_misread(struct rt_bytes text, struct rt_buf *out) {
         copy_until(&text, escape, out);
         text = rt_bytes_skip(text, 1);
         if ((text.data[0] | 0x20) == 'u') continue;
-        if (escape_take(&text, &meant) && meant.data[0] > 127)
+        if (escape_decode(&text, &meant) && meant.data[0] > 127)
             rt_buf_append(out, RT_BYTES(bytes, rt_utf8_encode(meant.data[0], bytes)));
         else
             rt_buf_append(out, RT_BYTES(escape, (size_t)(text.data - escape)));
@@ -244,11 +244,11 @@ static bool default_seek(struct pb_tokens *in) {
     uint64_t number = 0;
     if (in->kind != PB_WORD) return false;
     pb_tokens_next(in);
-    if (!pb_tokens_take(in, "=") || !pb_tokens_unsigned(in, &number)) return false;
+    if (!pb_tokens_accept(in, "=") || !pb_tokens_unsigned(in, &number)) return false;
     for (bool is_first = true; in->kind != PB_END && !pb_tokens_are_at(in, ";"); is_first = false) {
-        if (!pb_tokens_take(in, is_first ? "[" : ","))
+        if (!pb_tokens_accept(in, is_first ? "[" : ","))
             pb_tokens_next(in);
-        else if (pb_tokens_take(in, "default") && pb_tokens_are_at(in, "="))
+        else if (pb_tokens_accept(in, "default") && pb_tokens_are_at(in, "="))
             return true;
     }
     return false;
@@ -274,7 +274,7 @@ static bool has_bare_quote(struct rt_bytes value) {
 void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out) {
     struct pb_tokens in;
     for (pb_tokens_start(&in, text, NULL); in.kind != PB_END;) {
-        if (!pb_tokens_take(&in, "bytes")) {
+        if (!pb_tokens_accept(&in, "bytes")) {
             pb_tokens_next(&in);
         } else if (default_seek(&in) && rt_bytes_strip(&in.rest, " ") &&
                    !rt_bytes_starts_with(in.rest, RT_BYTES_LITERAL("'"))) {

@@ -21,7 +21,7 @@ void pb_tokens_next(struct pb_tokens *self);
 void pb_tokens_fail(struct pb_tokens *self, const char *problem);
 bool pb_tokens_are_at(const struct pb_tokens *self, const char *token);
 // Skips the token if it is this one.
-bool pb_tokens_take(struct pb_tokens *self, const char *token);
+bool pb_tokens_accept(struct pb_tokens *self, const char *token);
 void pb_tokens_expect(struct pb_tokens *self, const char *token);
 // Appends the bytes of adjacent texts.
 void pb_tokens_text(struct pb_tokens *self, struct rt_buf *out);

@@ -42,7 +42,7 @@ static json_t *number_decode(struct decoder *self, const json_t *field, uint64_t
     if (type == PB_SINT32 || type == PB_SINT64)
         return json_integer((int64_t)((bits >> 1) ^ (0 - (bits & 1))));
     if (type == PB_ENUM) {
-        const json_t *value = registry_pb_numbered(type_of(self, field), (int32_t)bits);
+        const json_t *value = registry_pb_find_by_number(type_of(self, field), (int32_t)bits);
         if (value) return json_incref(name_of(self, value));
     }
     if (type == PB_INT32 || type == PB_SFIXED32 || type == PB_ENUM)
@@ -76,7 +76,7 @@ static bool packed_decode(struct decoder *self, const json_t *field, struct rt_b
 // The entries of a map stay a list of keys and values.
 static bool member_decode(struct decoder *self, const json_t *message,
                           const struct proto_pb_item *item, json_t *object) {
-    const json_t *field = registry_pb_numbered(message, item->number);
+    const json_t *field = registry_pb_find_by_number(message, item->number);
     const bool is_repeated = pb_int(field, "label") == PB_REPEATED;
     char number[sizeof("4294967295")];
     snprintf(number, sizeof(number), "%" PRIu32, item->number);

@@ -3,7 +3,7 @@
 #include "proto/decimal.h"
 
 // Takes "scheme:" from the front, if it is there.
-static struct rt_bytes scheme_take(struct rt_bytes *uri) {
+static struct rt_bytes scheme_consume(struct rt_bytes *uri) {
     size_t size = 0;
     while (size < uri->size && uri->data[size] != ':' && uri->data[size] != '/') size++;
     size = size < uri->size && uri->data[size] == ':' ? size + 1 : 0;
@@ -13,7 +13,7 @@ static struct rt_bytes scheme_take(struct rt_bytes *uri) {
 }
 
 // Takes the authority with its two slashes from the front, if it is there.
-static struct rt_bytes authority_take(struct rt_bytes *uri) {
+static struct rt_bytes authority_consume(struct rt_bytes *uri) {
     struct rt_bytes rest = *uri;
     const size_t size = rt_bytes_strip(&rest, "//") ? 2 + proto_text_take(&rest, '/').size : 0;
     const struct rt_bytes authority = RT_BYTES(uri->data, size);
@@ -37,8 +37,9 @@ static void path_append(struct rt_bytes path, bool is_relative, struct rt_buf *o
 }
 
 void registry_uri_resolve(struct rt_bytes base, struct rt_bytes name, struct rt_buf *out) {
-    const struct rt_bytes base_scheme = scheme_take(&base), base_authority = authority_take(&base);
-    const struct rt_bytes scheme = scheme_take(&name), authority = authority_take(&name);
+    const struct rt_bytes base_scheme = scheme_consume(&base),
+                          base_authority = authority_consume(&base);
+    const struct rt_bytes scheme = scheme_consume(&name), authority = authority_consume(&name);
     const bool has_origin = scheme.size || authority.size;
     bool is_rooted = rt_bytes_strip(&name, "/");
     if (has_origin || is_rooted)

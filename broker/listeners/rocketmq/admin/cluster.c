@@ -21,7 +21,7 @@ struct inquiry {
     size_t topic_count;
 };
 
-static struct inquiry *inquiry_new(struct rocketmq_request *request) {
+static struct inquiry *query_new(struct rocketmq_request *request) {
     struct inquiry *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->request = request;
     // The namespace of a port was checked at the start.
@@ -56,7 +56,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
 static void on_list_failed(struct broker_deadline *deadline, rt_err err) {
     struct inquiry *self = rt_container_of(deadline, struct inquiry, deadline);
     (void)err;  // any reason passes
-    broker_survey_wholes_abandon(&self->listing);
+    broker_survey_topic_names_abandon(&self->listing);
     rocketmq_fail_for_now(self->request, "The topics cannot be listed now");
 }
 
@@ -77,10 +77,10 @@ static void on_listed(struct broker_wholes_query *query, rt_err err, const struc
 }
 
 void rocketmq_topics_list(struct rocketmq_request *request) {
-    struct inquiry *self = inquiry_new(request);
+    struct inquiry *self = query_new(request);
     self->listing.done = on_listed;
     broker_deadline_start(&self->deadline, request->server->service, LIST_LIMIT_MS, on_list_failed);
-    broker_survey_wholes(request->server->service, request->conn->space, &self->listing);
+    broker_survey_topic_names(request->server->service, request->conn->space, &self->listing);
 }
 
 // SETTINGS
@@ -99,7 +99,7 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
 }
 
 void rocketmq_broker_config_get(struct rocketmq_request *request) {
-    struct inquiry *self = inquiry_new(request);
+    struct inquiry *self = query_new(request);
     self->defaults.done = on_defaults;
     broker_survey_defaults(request->server->service, &self->name, &self->defaults);
 }
@@ -119,7 +119,7 @@ static void on_disks(struct broker_sizes_query *query, const int64_t *sizes) {
 }
 
 void rocketmq_broker_status_get(struct rocketmq_request *request) {
-    struct inquiry *self = inquiry_new(request);
+    struct inquiry *self = query_new(request);
     self->sizes.done = on_disks;
     broker_survey_sizes(request->server->service, &self->sizes);
 }

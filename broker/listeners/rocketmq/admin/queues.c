@@ -61,7 +61,7 @@ static void rates_answer(struct rocketmq_sheet *sheet) {
 
 // ASKING
 
-static void question_set(struct rocketmq_row *row, enum question next) {
+static void row_query_set(struct rocketmq_row *row, enum question next) {
     struct broker_offset_question *question = &row->lookup.question;
     row->value = next;
     *question = (struct broker_offset_question){.subject = BROKER_OFFSET_AT_LARGEST_TIME,
@@ -73,7 +73,7 @@ static void question_set(struct rocketmq_row *row, enum question next) {
         (int64_t)rocketmq_wall_ms(row->sheet->request->server) - periods[next].seconds * MS_PER_S;
 }
 
-static bool answer_take(struct rocketmq_row *row) {
+static bool row_answer_record(struct rocketmq_row *row) {
     const struct rocketmq_request *request = row->sheet->request;
     const struct broker_offset_answer *answer = &row->lookup.answer;
     struct inspection *self = request->state;
@@ -85,7 +85,7 @@ static bool answer_take(struct rocketmq_row *row) {
         self->has_leapt = true;
     else
         self->counts[row->value] += count;
-    question_set(row, self->is_status ? LAST_TIME : (enum question)(row->value + 1));
+    row_query_set(row, self->is_status ? LAST_TIME : (enum question)(row->value + 1));
     return self->is_status || row->value < PERIODS;
 }
 
@@ -97,9 +97,9 @@ static void on_found(struct rocketmq_request *request, const struct rocketmq_top
     self->is_status = request->header.code == PROTO_ROCKETMQ_GET_TOPIC_STATUS;
     for (size_t i = 0; i < sheet->count; i++) {
         sheet->rows[i].lookup.only_looks = !self->is_status;
-        question_set(&sheet->rows[i], MINUTE);
+        row_query_set(&sheet->rows[i], MINUTE);
     }
-    rocketmq_sheet_fill(sheet, answer_take, self->is_status ? status_answer : rates_answer);
+    rocketmq_sheet_fill(sheet, row_answer_record, self->is_status ? status_answer : rates_answer);
 }
 
 void rocketmq_topic_status_get(struct rocketmq_request *request) {

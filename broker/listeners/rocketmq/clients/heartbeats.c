@@ -45,7 +45,7 @@ static struct rocketmq_declaration consumer_read(const json_t *data, struct rt_b
 
 // Registers the client and its producers, and reads its consumers. Returns NULL, or why it has
 // failed.
-static const char *heartbeat_take(struct rocketmq_request *request, const json_t *body) {
+static const char *heartbeat_apply(struct rocketmq_request *request, const json_t *body) {
     enum { SUBSCRIPTIONS_MAX = 16384 };
     struct heartbeat *self = request->state;
     const json_t *producers = json_object_get(body, "producerDataSet");
@@ -127,7 +127,7 @@ void rocketmq_heartbeat_handle(struct rocketmq_request *request) {
     json_t *body;
     if (!rocketmq_need_json(request, &body)) return;
     request->state = rt_arena_zero(&request->arena, 1, sizeof(struct heartbeat));
-    const char *why = heartbeat_take(request, body);
+    const char *why = heartbeat_apply(request, body);
     json_decref(body);
     if (why) return rocketmq_refuse(request, PROTO_ROCKETMQ_BAD_ARGUMENT, "%s", why);
     consumers_join(request);

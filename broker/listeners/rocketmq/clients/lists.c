@@ -63,7 +63,7 @@ static void ids_print(struct rt_bytes answers, struct rt_buf *out) {
     rt_buf_fini(&list);
 }
 
-static void question_advance(struct rocketmq_members_question *self) {
+static void query_advance(struct rocketmq_members_question *self) {
     if (!rt_list_is_empty(&self->asking)) return;
     broker_broadcast_abandon(&self->fanout);
     rt_list_splice(&self->asking, &self->next);
@@ -99,13 +99,13 @@ static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_b
             rocketmq_answer(request, PROTO_ROCKETMQ_OK, rt_buf_bytes(&body));
     }
     rt_buf_fini(&body);
-    question_advance(self);
+    query_advance(self);
 }
 
-static void asker_hurry(struct rocketmq_request *request) {
+static void request_abort(struct rocketmq_request *request) {
     struct asker *asker = request->state;
     rt_list_remove(&asker->link);
-    question_advance(asker->question);
+    query_advance(asker->question);
     rocketmq_fail_for_now(request, "The broker is stopping");
 }
 
@@ -129,9 +129,9 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
     }
     struct asker *asker = request->state = rt_arena_alloc(&request->arena, sizeof(*asker));
     *asker = (struct asker){.request = request, .question = self};
-    request->hurry = asker_hurry;
+    request->hurry = request_abort;
     rt_list_push_back(&self->next, &asker->link);
-    question_advance(self);
+    query_advance(self);
 }
 
 // CONNECTIONS. Each loop with members answers a whole body, and the bodies are merged.

@@ -85,7 +85,7 @@ static void change_announce(struct rocketmq_clients *self, struct rocketmq_roste
         rt_timer_after(&self->announcement, ANNOUNCEMENT_MS * RT_NS_PER_MS);
 }
 
-static void member_tell(struct rocketmq_member *member) {
+static void member_notify(struct rocketmq_member *member) {
     const struct proto_rocketmq_field field = {RT_BYTES_LITERAL("consumerGroup"),
                                                member->roster->name};
     const struct proto_rocketmq_header header = {
@@ -101,7 +101,7 @@ void rocketmq_changes_visit(struct rocketmq_visit *visit) {
         if (!roster || roster->role != ROCKETMQ_CONSUMER) continue;
         rt_list_each (node, &roster->members) {
             struct rocketmq_member *member = rocketmq_member_of(node);
-            if (!member->is_told) member_tell(member);
+            if (!member->is_told) member_notify(member);
         }
     }
     rocketmq_visit_end(visit);
@@ -224,7 +224,8 @@ static struct rocketmq_declaration declaration_copy(const struct rocketmq_declar
     return copy;
 }
 
-static bool is_change(const struct rocketmq_declaration *a, const struct rocketmq_declaration *b) {
+static bool declaration_differs(const struct rocketmq_declaration *a,
+                                const struct rocketmq_declaration *b) {
     bool differs = !rt_bytes_equal(a->id, b->id) || a->interest_count != b->interest_count;
     for (size_t i = 0; !differs && i < a->interest_count; i++)
         differs = !rt_bytes_equal(a->interests[i].topic, b->interests[i].topic);
@@ -261,7 +262,7 @@ const char *rocketmq_member_join(struct rocketmq_conn *conn, enum rocketmq_role 
     }
     const bool is_new = !member;
     if (is_new) member = member_new(conn, role, said->name);
-    if (is_change(&member->said, &copy)) change_announce(self, member->roster);
+    if (declaration_differs(&member->said, &copy)) change_announce(self, member->roster);
     rt_arena_fini(&member->arena);
     member->arena = arena;
     member->said = copy;
@@ -280,10 +281,10 @@ void rocketmq_conn_remind(struct rocketmq_conn *conn, struct rt_bytes group) {
         return;
     if (!rocketmq_member_join(conn, ROCKETMQ_STRANGER,
                               &(struct rocketmq_declaration){.name = group}))
-        member_tell(rocketmq_member_find(conn, ROCKETMQ_STRANGER, group));
+        member_notify(rocketmq_member_find(conn, ROCKETMQ_STRANGER, group));
 }
 
-void rocketmq_conn_note_producer(struct rocketmq_conn *conn, struct rt_bytes group) {
+void rocketmq_conn_register_producer(struct rocketmq_conn *conn, struct rt_bytes group) {
     struct rocketmq_member *member = rocketmq_member_find(conn, ROCKETMQ_PRODUCER, group);
     if (member) return member_touch(member);
     // A refusal by a limit is ignored here. The client learns of it at its next heartbeat.

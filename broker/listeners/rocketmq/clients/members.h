@@ -103,7 +103,7 @@ const char *rocketmq_member_join(struct rocketmq_conn *conn, enum rocketmq_role 
 void rocketmq_member_leave(struct rocketmq_member *member);  // it may be NULL
 
 // Counts the connection as a producer of the group, as a heartbeat does.
-void rocketmq_conn_note_producer(struct rocketmq_conn *conn, struct rt_bytes group);
+void rocketmq_conn_register_producer(struct rocketmq_conn *conn, struct rt_bytes group);
 // Called for a pull that fails for lack of a heartbeat. After connecting anew Java 4.9 and Go send
 // none for up to 30 seconds, unless their queues change. So the client is told to ask for the
 // members, and finds that it has no queues.

@@ -44,8 +44,8 @@ void rocketmq_reply_address_put(struct rocketmq_request *request, struct broker_
 
 // AT THE CLIENT
 
-static void on_client(struct rocketmq_call *call, const struct proto_rocketmq_header *answer,
-                      struct rt_bytes body) {
+static void on_client_reply(struct rocketmq_call *call, const struct proto_rocketmq_header *answer,
+                            struct rt_bytes body) {
     struct rocketmq_visit *visit = rt_container_of(call, struct rocketmq_visit, call);
     struct rt_writer writer = rt_writer_into(&visit->answer);
     rt_write_be32(&writer, (uint32_t)(answer ? answer->code : SILENT));
@@ -73,17 +73,17 @@ void rocketmq_client_visit(struct rocketmq_visit *visit) {
     struct rocketmq_conn *conn = roster && !visit->answer.size ? client_find(roster, id) : NULL;
     struct proto_rocketmq_header header;
     struct rt_arena arena = {0};
-    visit->call = (struct rocketmq_call){.done = on_client, .timeout_ms = CLIENT_MS};
+    visit->call = (struct rocketmq_call){.done = on_client_reply, .timeout_ms = CLIENT_MS};
     if (!conn || !proto_rocketmq_header_decode(head, true, &arena, &header))
         rocketmq_visit_end(visit);
     else if (!rocketmq_conn_call(conn, header, rt_read_rest(&reader), &visit->call))
-        on_client(&visit->call, NULL, RT_BYTES(NULL, 0));
+        on_client_reply(&visit->call, NULL, RT_BYTES(NULL, 0));
     rt_arena_fini(&arena);
 }
 
 // AT THE SENDER
 
-static void on_passed(struct rocketmq_request *request, struct rt_bytes answer) {
+static void on_forwarded(struct rocketmq_request *request, struct rt_bytes answer) {
     struct rt_reader reader = rt_reader_over(answer);
     const int32_t code = (int32_t)rt_read_be32(&reader);
     if (rt_reader_failed(&reader))
@@ -113,7 +113,7 @@ static void field_add(struct letter *letter, const char *name, struct rt_bytes v
         letter->fields[letter->count++] = (struct proto_rocketmq_field){rt_bytes_of(name), value};
 }
 
-static void letter_pass(struct rocketmq_request *request, const struct letter *letter) {
+static void request_forward(struct rocketmq_request *request, const struct letter *letter) {
     const struct proto_rocketmq_header header = {.code = letter->code,
                                                  .is_binary = true,
                                                  .fields = letter->fields,
@@ -131,12 +131,13 @@ static void letter_pass(struct rocketmq_request *request, const struct letter *l
         rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE, "A reply has at most %d bytes",
                         BROKER_REMOTE_BYTES_MAX);
     else
-        rocketmq_request_fanout(request, ROCKETMQ_TELL_CLIENT, rt_buf_bytes(&question), on_passed);
+        rocketmq_request_fanout(request, ROCKETMQ_TELL_CLIENT, rt_buf_bytes(&question),
+                                on_forwarded);
     rt_buf_fini(&question);
     rt_buf_fini(&head);
 }
 
-static void reply_pass(struct rocketmq_request *request) {
+static void reply_forward(struct rocketmq_request *request) {
     // In the order of their short names, from "a".
     static const char *const names[] = {
         "producerGroup", "topic", "defaultTopic", "defaultTopicQueueNums", "queueId", "sysFlag",
@@ -163,7 +164,7 @@ static void reply_pass(struct rocketmq_request *request) {
     field_add(&letter, "storeHost",
               rt_bytes_of(rt_arena_print(arena, "/%s", request->conn->address)));
     field_add(&letter, "storeTimestamp", rt_bytes_of(rt_arena_print(arena, "%llu", now_ms)));
-    letter_pass(request, &letter);
+    request_forward(request, &letter);
 }
 
 // Needs the right to write to the cluster's reply topic, whichever topic the request names.
@@ -173,10 +174,10 @@ void rocketmq_reply_handle(struct rocketmq_request *request) {
         rt_arena_print(&request->arena, "%s_REPLY_TOPIC", request->server->settings->cluster);
     if (!rocketmq_topic_resolve(request->conn->space, rt_bytes_of(given), &request->arena, topic))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ERROR, "%s is no name of a topic", given);
-    rocketmq_request_permit(request, broker_topic_access(topic, BROKER_OP_WRITE), reply_pass);
+    rocketmq_request_permit(request, broker_topic_access(topic, BROKER_OP_WRITE), reply_forward);
 }
 
-static void status_pass(struct rocketmq_request *request) {
+static void status_query_forward(struct rocketmq_request *request) {
     struct letter letter = {.role = ROCKETMQ_CONSUMER,
                             .name = rocketmq_field(request, "consumerGroup"),
                             .id = rocketmq_field(request, "clientId"),
@@ -184,7 +185,7 @@ static void status_pass(struct rocketmq_request *request) {
     field_add(&letter, "consumerGroup", letter.name);
     field_add(&letter, "clientId", letter.id);
     field_add(&letter, "jstackEnable", rocketmq_field(request, "jstackEnable"));
-    letter_pass(request, &letter);
+    request_forward(request, &letter);
 }
 
 // The answer has a client's settings and stacks, so a grant on any one topic is not enough.
@@ -192,5 +193,6 @@ void rocketmq_status_handle(struct rocketmq_request *request) {
     const struct rt_bytes group = rocketmq_field(request, "consumerGroup");
     struct broker_access access = rocketmq_group_access(request->conn, group, BROKER_OP_READ);
     access.action = BROKER_MANAGE;
-    if (rocketmq_need_group(request, group)) rocketmq_request_permit(request, access, status_pass);
+    if (rocketmq_need_group(request, group))
+        rocketmq_request_permit(request, access, status_query_forward);
 }

@@ -22,7 +22,7 @@ void rocketmq_cluster_permit(struct rocketmq_request *request, enum broker_opera
                              rocketmq_step_fn *permitted) {
     const struct rt_bytes name = RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME);
     rocketmq_request_permit(
-        request, broker_space_access(request->conn->space, BROKER_ON_CLUSTER, name, operation),
+        request, broker_namespace_access(request->conn->space, BROKER_ON_CLUSTER, name, operation),
         permitted);
 }
 
@@ -33,7 +33,8 @@ static struct rocketmq_request *first_check(const struct rocketmq_conn *conn) {
 }
 
 // Whether the request joins a group: as a member, or as the sender of a half message.
-static bool joins(const struct rocketmq_request *request, const struct broker_access *access) {
+static bool counts_as_join(const struct rocketmq_request *request,
+                           const struct broker_access *access) {
     return request->header.code == PROTO_ROCKETMQ_HEARTBEAT ||
            (access->topic && request->header.code != PROTO_ROCKETMQ_END_TRANSACTION);
 }
@@ -42,7 +43,7 @@ static bool joins(const struct rocketmq_request *request, const struct broker_ac
 static bool needs_claim(const struct rocketmq_request *request,
                         const struct broker_access *access) {
     return broker_access_lacks_owner(&request->conn->principal, access) &&
-           (joins(request, access) ||
+           (counts_as_join(request, access) ||
             rt_bytes_equal(rocketmq_field(request, "consumerGroup"), access->question.name));
 }
 
@@ -129,7 +130,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     const struct rocketmq_request *request = first_check(conn);
     if (err || !needs_claim(request, request->access) ||
         !broker_owner_claim(permission, &conn->principal, request->access,
-                            joins(request, request->access), on_decided, conn))
+                            counts_as_join(request, request->access), on_decided, conn))
         on_decided(conn, err);
 }
 

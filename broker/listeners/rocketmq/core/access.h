@@ -25,7 +25,7 @@ static inline struct broker_access rocketmq_group_access(const struct rocketmq_c
                                                          struct rt_bytes group,
                                                          enum broker_operation operation) {
     struct broker_access access =
-        broker_space_access(conn->space, BROKER_ON_GROUP, group, operation);
+        broker_namespace_access(conn->space, BROKER_ON_GROUP, group, operation);
     access.question.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
     return access;
 }

@@ -39,7 +39,7 @@ static void call_end(struct rocketmq_call *call) {
     rt_timer_cancel(&call->timer);
 }
 
-static void on_call_late(struct rt_timer *timer) {
+static void on_call_timeout(struct rt_timer *timer) {
     struct rocketmq_call *call = rt_container_of(timer, struct rocketmq_call, timer);
     call_end(call);
     call->done(call, NULL, RT_BYTES(NULL, 0));
@@ -56,7 +56,7 @@ bool rocketmq_conn_call(struct rocketmq_conn *conn, struct proto_rocketmq_header
     if (!call) return true;
     call->opaque = header.opaque;
     rt_list_push_back(&conn->calls, &call->link);
-    rt_timer_init(&call->timer, conn->server->loop, on_call_late, "rocketmq.call");
+    rt_timer_init(&call->timer, conn->server->loop, on_call_timeout, "rocketmq.call");
     rt_timer_after(&call->timer, call->timeout_ms * RT_NS_PER_MS);
     return true;
 }

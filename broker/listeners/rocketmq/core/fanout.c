@@ -67,7 +67,8 @@ struct asking {
     void *state;  // the caller's
 };
 
-static void on_surveyed(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
+static void on_fanout_done(struct broker_broadcast *fanout, const char *why,
+                           struct rt_bytes answers) {
     struct asking *self = rt_container_of(fanout, struct asking, fanout);
     self->request->hurry = NULL;
     self->request->state = self->state;
@@ -75,7 +76,7 @@ static void on_surveyed(struct broker_broadcast *fanout, const char *why, struct
     self->done(self->request, answers);
 }
 
-static void asking_hurry(struct rocketmq_request *request) {
+static void fanout_abort(struct rocketmq_request *request) {
     broker_broadcast_abandon(&((struct asking *)request->state)->fanout);
     rocketmq_fail_for_now(request, "The broker is stopping");
 }
@@ -85,9 +86,9 @@ void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_sub
                              void (*done)(struct rocketmq_request *request,
                                           struct rt_bytes answers)) {
     struct asking *self = rt_arena_alloc(&request->arena, sizeof(*self));
-    *self = (struct asking){request, {.done = on_surveyed}, done, request->state};
+    *self = (struct asking){request, {.done = on_fanout_done}, done, request->state};
     request->state = self;
     // A reply message is still passed on if its sender disconnects.
-    if (subject != ROCKETMQ_TELL_CLIENT) request->hurry = asking_hurry;
+    if (subject != ROCKETMQ_TELL_CLIENT) request->hurry = fanout_abort;
     rocketmq_fanout_start(request->server, &self->fanout, subject, question);
 }

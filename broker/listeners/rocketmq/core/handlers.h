@@ -49,7 +49,8 @@ void rocketmq_on_bound(struct rocketmq_request *request);  // of a queue, or its
 
 // ../pop
 void rocketmq_on_pop(struct rocketmq_request *request);
-void rocketmq_on_settle(struct rocketmq_request *request);  // acknowledges, or changes the time
+void rocketmq_on_ack_or_hide(
+    struct rocketmq_request *request);  // acknowledges, or changes the time
 void rocketmq_on_assignment(struct rocketmq_request *request);
 
 // ../admin

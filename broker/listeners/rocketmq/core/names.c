@@ -39,8 +39,8 @@ struct rt_bytes rocketmq_group_of_topic(struct rt_bytes topic) {
     return is_of_group ? topic : RT_BYTES(NULL, 0);
 }
 
-struct rt_bytes rocketmq_prefixed(const char *prefix, struct rt_bytes name,
-                                  struct rt_arena *arena) {
+struct rt_bytes rocketmq_prefixed_name(const char *prefix, struct rt_bytes name,
+                                       struct rt_arena *arena) {
     return rt_bytes_of(
         rt_arena_print(arena, "%s%.*s", prefix, (int)name.size, (const char *)name.data));
 }

@@ -33,6 +33,7 @@ struct rt_bytes rocketmq_group_of_topic(struct rt_bytes topic);
 static inline bool rocketmq_topic_holds_retries(struct rt_bytes topic) {
     return rt_bytes_starts_with(topic, RT_BYTES_LITERAL(ROCKETMQ_RETRY_PREFIX));
 }
-struct rt_bytes rocketmq_prefixed(const char *prefix, struct rt_bytes name, struct rt_arena *arena);
+struct rt_bytes rocketmq_prefixed_name(const char *prefix, struct rt_bytes name,
+                                       struct rt_arena *arena);
 
 #endif

@@ -73,8 +73,8 @@ static void request_start(struct rocketmq_request *request) {
     if (broker_principal_is_superuser(&conn->principal)) return request_handle(request);
     const uint64_t began_ns = rt_loop_clock(loop);
     request_handle(request);
-    rocketmq_conn_throttle(
-        conn, broker_principal_spend(&conn->principal, began_ns, rt_loop_clock(loop) - began_ns));
+    rocketmq_conn_throttle(conn, broker_principal_charge_time(&conn->principal, began_ns,
+                                                              rt_loop_clock(loop) - began_ns));
 }
 
 // LOGINS. Each request has the client's AccessKey. A token stands for itself, and a password is
@@ -125,7 +125,7 @@ static void login_start(struct rocketmq_request *request, struct rt_bytes key) {
     if (err != RT_EAGAIN) on_login(&conn->principal, err, why.text);
 }
 
-static void request_take(struct rocketmq_request *request) {
+static void request_accept(struct rocketmq_request *request) {
     struct rocketmq_conn *conn = request->conn;
     struct rt_bytes key = {0};
     conn->version = request->header.version;
@@ -180,7 +180,7 @@ static bool request_decode(struct rocketmq_request *request, const struct rt_fra
     return !unread || !(request->header.flags & PROTO_ROCKETMQ_IS_ANSWER);
 }
 
-static void body_take(struct rocketmq_conn *conn, const struct rt_frame *frame) {
+static void body_receive(struct rocketmq_conn *conn, const struct rt_frame *frame) {
     struct rocketmq_request *request = conn->waiting;
     assert(frame->size == conn->body_size);
     conn->waiting = NULL;
@@ -196,7 +196,7 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
     struct rocketmq_conn *conn = conn_of(stream);
     if (conn->is_closed) return;
     broker_net_conn_touch(&conn->net);
-    if (conn->waiting) return body_take(conn, frame);
+    if (conn->waiting) return body_receive(conn, frame);
     struct rocketmq_request *request = RT_NEW(struct rocketmq_request);
     request->conn = conn;
     request->server = conn->server;
@@ -214,7 +214,7 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
         rocketmq_conn_end_calls(conn, &request->header, rt_slice_bytes(request->body));
         rocketmq_end_silently(request);
     } else {
-        request_take(request);
+        request_accept(request);
     }
     reading_update(conn);
 }

@@ -30,7 +30,7 @@ static inline struct coord_changes *rocketmq_act_changes(struct rocketmq_act *ac
 
 // locks.c
 extern const struct coord_group_kind rocketmq_locks_kind;
-void rocketmq_locks_take(struct rocketmq_act *act);
+void rocketmq_locks_acquire(struct rocketmq_act *act);
 void rocketmq_locks_report(struct rocketmq_act *act);
 void rocketmq_locks_release(struct rocketmq_act *act);
 void rocketmq_locks_review(struct coord_group *group);

@@ -40,13 +40,14 @@ static bool offset_find_valid(struct coord_group *group, const struct rocketmq_m
 }
 
 // Caps the stamp at now: a broker whose clock is ahead must not hold up the commits of others.
-static uint64_t stamp_ms(const struct rocketmq_act *act, const struct rocketmq_mark *mark) {
+static uint64_t commit_time_ms(const struct rocketmq_act *act, const struct rocketmq_mark *mark) {
     const uint64_t now_ms = coord_wall_ms(act->group->groups), ms = mark->stamp_ns / RT_NS_PER_MS;
     return ms < now_ms ? ms : now_ms;
 }
 
 // Ignores a time in the future, which comes from a former coordinator's clock and orders nothing.
-static uint64_t former_ms(const struct rocketmq_act *act, const struct coord_offset *former) {
+static uint64_t former_commit_ms(const struct rocketmq_act *act,
+                                 const struct coord_offset *former) {
     return former && former->committed_ms <= coord_wall_ms(act->group->groups)
                ? former->committed_ms
                : 0;
@@ -57,9 +58,9 @@ static uint64_t former_ms(const struct rocketmq_act *act, const struct coord_off
 static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mark,
                        const struct coord_offset *former, bool is_reset, size_t *added) {
     struct coord_group *group = act->group;
-    const uint64_t at_ms = stamp_ms(act, mark);
+    const uint64_t at_ms = commit_time_ms(act, mark);
     if (!former) *added += COORD_OFFSET_BYTES + group->key.size + mark->topic.size;
-    if (!former && !coord_group_has_room(group, *added)) {
+    if (!former && !coord_group_has_memory(group, *added)) {
         act->lacks_room = is_reset;
         return;
     }
@@ -69,11 +70,12 @@ static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mar
         .topic_id = mark->topic_id,
         .offset = mark->offset,
         .leader_epoch = -1,
-        .committed_ms = former_ms(act, former) > at_ms ? former_ms(act, former) : at_ms,
+        .committed_ms =
+            former_commit_ms(act, former) > at_ms ? former_commit_ms(act, former) : at_ms,
         .order = coord_group_next_order(group, coord_wall_ms(group->groups)),
         .metadata = rt_bytes_of(is_reset ? "reset" : "")};
     coord_changes_put_offset(rocketmq_act_changes(act), COORD_SECTION_OFFSETS, &offset);
-    coord_changes_divide(act->changes);
+    coord_changes_flush_if_large(act->changes);
 }
 
 // A late commit may move the group back, but never forward. If the topic was recreated, the client
@@ -84,7 +86,7 @@ static void commit_decide(struct rocketmq_act *act, struct rocketmq_mark mark, s
         if (mark.offset >= 0) offset_put(act, &mark, NULL, false, added);
         return;
     }
-    const bool is_late = mark.stamp_ns / RT_NS_PER_MS < former_ms(act, &former);
+    const bool is_late = mark.stamp_ns / RT_NS_PER_MS < former_commit_ms(act, &former);
     if (!is_of_topic(&former, &mark)) {
         mark.offset = 0;
         if (!is_late) offset_put(act, &mark, &former, true, added);
@@ -100,19 +102,19 @@ static void sync_decide(struct rocketmq_act *act) {
     const uint8_t flags = rt_read_u8(&act->input);
     size_t added = 0;
     act->needs_proof = flags & ROCKETMQ_SYNC_READS;
-    if (flags & ROCKETMQ_SYNC_OF_MEMBER) coord_group_note_member(act->group);
+    if (flags & ROCKETMQ_SYNC_OF_MEMBER) coord_group_mark_member_seen(act->group);
     for (struct rocketmq_mark mark; rocketmq_mark_read(&act->input, &mark);)
         commit_decide(act, mark, &added);
 }
 
-static uint8_t switches_of(const struct coord_group *group) {
+static uint8_t disabled_flags_of(const struct coord_group *group) {
     const bool is_off = coord_group_config(group, ROCKETMQ_CONFIG_OFF).size;
     const bool has_no_broadcast = coord_group_config(group, ROCKETMQ_CONFIG_NO_BROADCAST).size;
     return (is_off ? ROCKETMQ_IS_OFF : 0) | (has_no_broadcast ? ROCKETMQ_BROADCAST_IS_OFF : 0);
 }
 
 static void sync_report(struct rocketmq_act *act) {
-    const uint8_t switches = switches_of(act->group);
+    const uint8_t switches = disabled_flags_of(act->group);
     struct coord_offset found;
     rt_read_u8(&act->input);
     rt_buf_append(&act->answer, RT_BYTES(&switches, 1));
@@ -135,7 +137,7 @@ static void reset_decide(struct rocketmq_act *act) {
                    &added);
 }
 
-static void proof_ask(struct rocketmq_act *act) {
+static void owner_proof_require(struct rocketmq_act *act) {
     act->needs_proof = true;
 }
 
@@ -175,7 +177,7 @@ static bool has_config(const struct coord_group *group, const char *prefix, stru
 static void config_put(struct rocketmq_act *act, struct rt_bytes name, struct rt_bytes value) {
     const struct coord_stored *former = coord_group_record(act->group, COORD_SECTION_CONFIGS, name);
     const size_t bytes = COORD_OFFSET_BYTES + act->group->key.size + name.size + value.size;
-    if (!former && value.size && !coord_group_has_room(act->group, bytes))
+    if (!former && value.size && !coord_group_has_memory(act->group, bytes))
         act->lacks_room = true;
     else if (former ? !rt_bytes_equal(former->value, value) : value.size > 0)
         coord_changes_put(rocketmq_act_changes(act), COORD_SECTION_CONFIGS, name, value);
@@ -197,7 +199,7 @@ static void describe_report(struct rocketmq_act *act) {
     const bool pops = has_config(group, ROCKETMQ_CONFIG_MODE_PREFIX, rt_read_rest(&act->input));
     if (!proto_decimal_read(coord_group_config(group, ROCKETMQ_CONFIG_RETRIES), &retries))
         retries = ROCKETMQ_RETRIES_DEFAULT;
-    rt_write_u8(&writer, switches_of(group) | (pops ? ROCKETMQ_POPS : 0) |
+    rt_write_u8(&writer, disabled_flags_of(group) | (pops ? ROCKETMQ_POPS : 0) |
                              (rocketmq_group_has_locks(group) ? ROCKETMQ_HAS_LOCKS : 0));
     rt_write_be32(&writer, (uint32_t)retries);
     rt_write_bytes(&writer, coord_group_config(group, ROCKETMQ_CONFIG_JSON));
@@ -223,7 +225,7 @@ static void delete_decide(struct rocketmq_act *act) {
         if (removes_offsets ||
             !rt_bytes_starts_with(each->name, RT_BYTES_LITERAL(ROCKETMQ_CONFIG_POPPED_PREFIX)))
             coord_changes_remove(changes, COORD_SECTION_CONFIGS, each->name);
-        coord_changes_divide(changes);
+        coord_changes_flush_if_large(changes);
     }
     if (removes_offsets || !act->group->records[COORD_SECTION_OFFSETS])
         coord_changes_release_name(changes);
@@ -264,13 +266,13 @@ static const struct {
 } verbs[ROCKETMQ_VERBS] = {
     [ROCKETMQ_SYNC] = {sync_decide, sync_report},
     [ROCKETMQ_RESET] = {reset_decide, NULL},
-    [ROCKETMQ_LIST_OFFSETS] = {proof_ask, offsets_report},
-    [ROCKETMQ_LOCK] = {rocketmq_locks_take, rocketmq_locks_report},
+    [ROCKETMQ_LIST_OFFSETS] = {owner_proof_require, offsets_report},
+    [ROCKETMQ_LOCK] = {rocketmq_locks_acquire, rocketmq_locks_report},
     [ROCKETMQ_UNLOCK] = {rocketmq_locks_release, NULL},
     [ROCKETMQ_DESCRIBE] = {describe_decide, describe_report},
     [ROCKETMQ_CONFIGURE] = {configure_decide, NULL},
     [ROCKETMQ_DELETE] = {delete_decide, NULL},
-    [ROCKETMQ_LIST_GROUPS] = {proof_ask, groups_report},
+    [ROCKETMQ_LIST_GROUPS] = {owner_proof_require, groups_report},
 };
 
 static const struct broker_refusal malformed = {BROKER_REASON_NOT_ALLOWED, "The call is malformed"};
@@ -291,7 +293,7 @@ static void act_end(struct broker_machine_write *write, const struct broker_refu
     rt_free(act);
 }
 
-static void call_run(struct broker_remote_request *request) {
+static void call_serve(struct broker_remote_request *request) {
     const struct rt_bytes bytes = request->bytes;
     struct coord_group *group = coord_group_open(request->state, request->key);
     if (!group || !rocketmq_group_is_legal(group->name) || !bytes.size ||
@@ -387,7 +389,7 @@ void rocketmq_groups_open(struct rocketmq_server *server) {
     broker_remote_handler_add(server->service,
                               &(struct broker_remote_handler){.name = ROCKETMQ_GROUP_HANDLER,
                                                               .machines = groups->machines,
-                                                              .run = call_run});
+                                                              .run = call_serve});
 }
 
 void rocketmq_groups_destroy(struct rocketmq_server *server) {

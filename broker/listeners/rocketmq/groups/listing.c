@@ -60,7 +60,7 @@ static void groups_filter(struct listing *self) {
                             on_permission);
 }
 
-static void groups_take(struct listing *self, struct rt_bytes parts) {
+static void groups_merge(struct listing *self, struct rt_bytes parts) {
     for (struct rt_reader reader = rt_reader_over(parts); rt_reader_left(&reader);) {
         const struct rt_bytes name = broker_sized_read(&reader);
         json_t *key = rt_json_text(name);
@@ -83,7 +83,7 @@ static void on_listed(struct rocketmq_request *request, const struct broker_refu
         json_decref(self->groups);
         return rocketmq_fail(request, refusal);
     }
-    groups_take(self, answer);
+    groups_merge(self, answer);
     if (count && self->partition >= count) return groups_filter(self);
     const struct rt_bytes group = coord_group_name_at(request->conn->space, self->partition,
                                                       count ? count : 1, &request->arena);

@@ -122,7 +122,7 @@ void rocketmq_locks_review(struct coord_group *group) {
         if (is_valid(group, lock)) continue;
         coord_changes_remove(rocketmq_act_changes(&act), COORD_SECTION_KINDS,
                              RT_BYTES(lock->name, lock->hh.keylen));
-        coord_changes_divide(act.changes);
+        coord_changes_flush_if_large(act.changes);
     }
     if (act.changes)
         RT_IGNORE(coord_changes_store(act.changes, NULL));  // the next review repeats it
@@ -136,36 +136,36 @@ static struct rt_bytes client_read(struct rocketmq_act *act) {
     return client;
 }
 
-static void lock_note(struct lock *lock, const struct rocketmq_mark *mark) {
+static void lock_stamps_raise(struct lock *lock, const struct rocketmq_mark *mark) {
     if (lock->stamp_ns < mark->stamp_ns) lock->stamp_ns = mark->stamp_ns;
     if (lock->conn_ns < mark->reset) lock->conn_ns = mark->reset;
 }
 
-void rocketmq_locks_take(struct rocketmq_act *act) {
+void rocketmq_locks_acquire(struct rocketmq_act *act) {
     struct coord_group *group = act->group;
     const struct rt_bytes client = client_read(act);
     uint8_t bytes[ROCKETMQ_QUEUE_KEY_SIZE], value[VALUE_SIZE];
     size_t more = 0;
-    coord_group_note_member(group);
+    coord_group_mark_member_seen(group);
     for (struct rocketmq_mark mark; rocketmq_mark_read(&act->input, &mark);) {
         const struct rt_bytes name = rocketmq_queue_key(mark.topic, mark.queue, bytes);
         struct lock *lock = lock_find(group, name);
         if (lock && rt_bytes_equal(lock->holder, client)) {
             lock->until_ms = coord_now_ms(group->groups) + LOCK_MS;
-            lock_note(lock, &mark);
+            lock_stamps_raise(lock, &mark);
             act->needs_proof = true;
             continue;
         }
         if (is_valid(group, lock)) continue;
         more += 2 * (COORD_OFFSET_BYTES + name.size + client.size) + group->key.size;
-        if (!lock && !coord_group_has_room(group, more)) continue;
+        if (!lock && !coord_group_has_memory(group, more)) continue;
         struct rt_writer writer = rt_writer_over(value, sizeof(value));
         rt_write_u8(&writer, VERSION);
         rt_write_be64(&writer, mark.stamp_ns);
         rt_write_bytes(&writer, client);
         coord_changes_put(rocketmq_act_changes(act), COORD_SECTION_KINDS, name,
                           RT_BYTES(value, writer.written));
-        coord_changes_divide(act->changes);
+        coord_changes_flush_if_large(act->changes);
     }
 }
 
@@ -176,7 +176,7 @@ void rocketmq_locks_report(struct rocketmq_act *act) {
         struct lock *lock =
             lock_find(act->group, rocketmq_queue_key(mark.topic, mark.queue, bytes));
         if (!is_valid(act->group, lock) || !rt_bytes_equal(lock->holder, client)) continue;
-        lock_note(lock, &mark);
+        lock_stamps_raise(lock, &mark);
         rocketmq_mark_append(&act->answer, &mark);
     }
 }
@@ -191,7 +191,7 @@ void rocketmq_locks_release(struct rocketmq_act *act) {
             mark.reset < lock->conn_ns)
             continue;
         coord_changes_remove(rocketmq_act_changes(act), COORD_SECTION_KINDS, name);
-        coord_changes_divide(act->changes);
+        coord_changes_flush_if_large(act->changes);
     }
 }
 

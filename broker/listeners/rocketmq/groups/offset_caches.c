@@ -58,7 +58,7 @@ static void visits_end(struct rt_list *visits) {
         rocketmq_visit_end(rt_container_of(node, struct rocketmq_visit, link));
 }
 
-static void place_free(struct rocketmq_offset_cache *self, struct place *place) {
+static void queue_entry_free(struct rocketmq_offset_cache *self, struct place *place) {
     rt_charge_set(&self->charge, self->charge.budget,
                   self->charge.bytes - sizeof(*place) - place->hh.keylen);
     rt_list_remove(&place->next_link);
@@ -71,7 +71,7 @@ static void place_free(struct rocketmq_offset_cache *self, struct place *place) 
 static void offset_cache_free(struct rocketmq_offset_cache *self) {
     struct place *place, *next;
     HASH_ITER (hh, self->places, place, next) {
-        place_free(self, place);
+        queue_entry_free(self, place);
     }
     visits_end(&self->visits);
     visits_end(&self->visits_of_call);
@@ -90,13 +90,13 @@ void rocketmq_offset_caches_close(struct rocketmq_server *server) {
     }
 }
 
-static void places_prune(struct rocketmq_offset_cache *self) {
+static void queue_entries_prune(struct rocketmq_offset_cache *self) {
     struct place *place, *next;
     self->used_ns = now_ns(self);
     HASH_ITER (hh, self->places, place, next) {
         if (now_ns(self) - place->used_ns >= UNUSED_MS * RT_NS_PER_MS &&
             rt_list_is_empty(&place->waiting))
-            place_free(self, place);
+            queue_entry_free(self, place);
     }
 }
 
@@ -110,7 +110,7 @@ static void call_schedule(struct rocketmq_offset_cache *self, uint64_t delay_ns)
     if (!self->call.route) rt_timer_at(&self->timer, due_ns);
 }
 
-static void place_enlist(struct rocketmq_offset_cache *self, struct place *place) {
+static void queue_entry_enlist(struct rocketmq_offset_cache *self, struct place *place) {
     if (!rt_list_is_linked(&place->next_link)) rt_list_push_back(&self->next, &place->next_link);
 }
 
@@ -125,8 +125,8 @@ static bool is_broadcast(const struct rocketmq_conn *conn, struct rt_bytes group
 
 // Java goes on committing its former offset for 10 seconds after it was told to move. So a reset
 // counts as followed only when a pull begins at its offset.
-static void pull_judge(struct rocketmq_offset_cache *self, struct place *place,
-                       struct rocketmq_exchange *pull) {
+static void pull_decide(struct rocketmq_offset_cache *self, struct place *place,
+                        struct rocketmq_exchange *pull) {
     static const struct broker_refusal off = {BROKER_REASON_NOT_AUTHORIZED,
                                               "An operator has switched the group off"};
     const bool is_off =
@@ -136,7 +136,7 @@ static void pull_judge(struct rocketmq_offset_cache *self, struct place *place,
         place->next.reset = place->reset;
         place->next.offset = -1;  // a commit that waits is from before the move
         place->next.stamp_ns = rocketmq_stamp_next(self->server);
-        place_enlist(self, place);
+        queue_entry_enlist(self, place);
         call_schedule(self, 0);
     }
     pull->done(pull, is_off ? &off : NULL, is_held_by_reset(place) ? place->reset_offset : -1);
@@ -153,15 +153,15 @@ static bool commit_repeats(struct rocketmq_offset_cache *self, struct place *pla
         return false;
     if (place->next.offset < 0) place->next = place->sent;
     rt_list_splice(&place->waiting, &place->asking);
-    place_enlist(self, place);
+    queue_entry_enlist(self, place);
     call_schedule(self, 0);
     return true;
 }
 
 // A client that awaits the answer learns that its commit was ignored. Only it knows whether the
 // offset is still wanted.
-static void place_succeed(struct rocketmq_offset_cache *self, struct place *place,
-                          const struct rocketmq_mark *said) {
+static void queue_sync_succeed(struct rocketmq_offset_cache *self, struct place *place,
+                               const struct rocketmq_mark *said) {
     static const struct broker_refusal late = {
         BROKER_REASON_NOT_READY, "The group has an offset with a later time: commit again"};
     static const struct broker_refusal moved = {
@@ -178,7 +178,7 @@ static void place_succeed(struct rocketmq_offset_cache *self, struct place *plac
     for (struct rt_list *node; (node = rt_list_pop_front(&place->asking));) {
         struct rocketmq_exchange *exchange = exchange_of(node);
         if (exchange->is_pull)
-            pull_judge(self, place, exchange);
+            pull_decide(self, place, exchange);
         else if (is_ignored && exchange->commit >= 0 && exchange->commit != said->offset)
             exchange->done(exchange, said->reset ? &moved : &late, -1);
         else
@@ -188,18 +188,18 @@ static void place_succeed(struct rocketmq_offset_cache *self, struct place *plac
 
 // A failed commit is retried with its stamp, unless a newer one waits. Pulls go on without the
 // coordinator, so that consumers can read while nothing can be stored.
-static void place_fail(struct rocketmq_offset_cache *self, struct place *place,
-                       const struct broker_refusal *refusal) {
+static void queue_sync_fail(struct rocketmq_offset_cache *self, struct place *place,
+                            const struct broker_refusal *refusal) {
     const bool is_same_topic =
         memcmp(&place->sent.topic_id, &place->next.topic_id, sizeof(place->sent.topic_id)) == 0;
     if (is_same_topic && place->next.offset < 0 && place->sent.offset >= 0 &&
         place->sent.reset == place->next.reset)
         place->next = place->sent;
-    place_enlist(self, place);
+    queue_entry_enlist(self, place);
     rt_list_splice(&place->asking, &place->waiting);
     for (struct rt_list *node; (node = rt_list_pop_front(&place->asking));) {
         if (exchange_of(node)->is_pull)
-            pull_judge(self, place, exchange_of(node));
+            pull_decide(self, place, exchange_of(node));
         else if (exchange_of(node)->end_ns > now_ns(self) && !self->server->is_stopping)
             rt_list_push_back(&place->waiting, node);
         else
@@ -222,11 +222,11 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
         struct rocketmq_mark said;
         if (!refusal && !rocketmq_mark_read(&reader, &said)) refusal = &malformed;
         if (refusal) {
-            place_fail(self, place, refusal);
+            queue_sync_fail(self, place, refusal);
             continue;
         }
         self->lead_ns = said.stamp_ns > wall_ns ? said.stamp_ns - wall_ns : 0;
-        place_succeed(self, place, &said);
+        queue_sync_succeed(self, place, &said);
     }
     visits_end(&self->visits_of_call);
     call->place = refusal ? BROKER_MACHINE_ANYWHERE : call->found;
@@ -268,7 +268,7 @@ static void call_start(struct rocketmq_offset_cache *self) {
 static void on_due(struct rt_timer *timer) {
     struct rocketmq_offset_cache *self =
         rt_container_of(timer, struct rocketmq_offset_cache, timer);
-    if (now_ns(self) - self->used_ns >= UNUSED_MS * RT_NS_PER_MS) places_prune(self);
+    if (now_ns(self) - self->used_ns >= UNUSED_MS * RT_NS_PER_MS) queue_entries_prune(self);
     if (!self->places) return offset_cache_free(self);
     if (!rt_list_is_empty(&self->next) || !rt_list_is_empty(&self->visits)) return call_start(self);
     self->failures = 0;
@@ -318,8 +318,8 @@ static struct rocketmq_offset_cache *offset_cache_open(struct rocketmq_request *
     return NULL;
 }
 
-static struct place *place_find(struct rocketmq_offset_cache *self, struct rt_bytes topic,
-                                uint32_t queue) {
+static struct place *queue_entry_ensure(struct rocketmq_offset_cache *self, struct rt_bytes topic,
+                                        uint32_t queue) {
     uint8_t bytes[ROCKETMQ_QUEUE_KEY_SIZE];
     const struct rt_bytes key = rocketmq_queue_key(topic, queue, bytes);
     struct place *place = NULL;
@@ -339,10 +339,10 @@ static struct place *place_find(struct rocketmq_offset_cache *self, struct rt_by
 }
 
 // Records a member's request for the next call. Returns NULL if the tenant has no memory left.
-static struct place *place_note(struct rocketmq_offset_cache *self,
-                                const struct rocketmq_topic *topic, uint32_t queue,
-                                int64_t commit) {
-    struct place *place = self ? place_find(self, topic->name.local, queue) : NULL;
+static struct place *queue_commit_record(struct rocketmq_offset_cache *self,
+                                         const struct rocketmq_topic *topic, uint32_t queue,
+                                         int64_t commit) {
+    struct place *place = self ? queue_entry_ensure(self, topic->name.local, queue) : NULL;
     if (!place) return NULL;
     if (memcmp(&place->next.topic_id, topic->id, sizeof(topic->id)) != 0) {
         memcpy(&place->next.topic_id, topic->id, sizeof(topic->id));
@@ -357,7 +357,7 @@ static struct place *place_note(struct rocketmq_offset_cache *self,
     }
     place->used_ns = now_ns(self);
     self->has_news = true;
-    place_enlist(self, place);
+    queue_entry_enlist(self, place);
     return place;
 }
 
@@ -368,11 +368,11 @@ void rocketmq_exchange_start(struct rocketmq_exchange *exchange, const struct ro
     static const struct broker_refusal full = {BROKER_REASON_TOO_MANY_REQUESTS,
                                                "The tenant has used up its share of memory"};
     struct rocketmq_offset_cache *self = offset_cache_open(exchange->request, exchange->group);
-    struct place *place = place_note(self, topic, queue, exchange->commit);
+    struct place *place = queue_commit_record(self, topic, queue, exchange->commit);
     if (!place) return exchange->done(exchange, exchange->is_pull ? NULL : &full, -1);
     if (exchange->is_pull && (place->is_heard || self->failures)) {
         call_schedule(self, PULLS_MS * RT_NS_PER_MS);
-        return pull_judge(self, place, exchange);
+        return pull_decide(self, place, exchange);
     }
     exchange->end_ns = now_ns(self) + TIMEOUT_MS * RT_NS_PER_MS;
     rt_list_push_back(&place->waiting, &exchange->link);
@@ -384,6 +384,6 @@ void rocketmq_offset_cache_visit(struct rocketmq_visit *visit) {
     if (!self) return rocketmq_visit_end(visit);
     rt_list_push_back(&self->visits, &visit->link);
     for (struct place *place = self->places; place; place = place->hh.next)
-        place_enlist(self, place);
+        queue_entry_enlist(self, place);
     call_schedule(self, 0);
 }

@@ -63,7 +63,7 @@ static void on_mirror(struct broker_retried_call *call, const struct broker_refu
 }
 
 // A group that has used POP continues from its POP position.
-static void on_popped(struct rocketmq_sheet *sheet) {
+static void on_pop_offsets(struct rocketmq_sheet *sheet) {
     struct rocketmq_request *request = sheet->request;
     struct offset_request *self = request->state;
     if (sheet->rows->offset >= 0) return offset_answer(request, sheet->rows->offset);
@@ -72,7 +72,7 @@ static void on_popped(struct rocketmq_sheet *sheet) {
         .remote =
             {.handler = BROKER_MIRROR_AWAITED,
              .topic = rocketmq_queue_name(self->topic, (uint32_t)self->queue, &request->arena).full,
-             .bytes = rocketmq_prefixed(prefix, self->exchange.group, &request->arena)},
+             .bytes = rocketmq_prefixed_name(prefix, self->exchange.group, &request->arena)},
         .retry_ms = CALL_TIMEOUT_MS,
         .done = on_mirror};
     broker_retried_call_start(request->server->service, &self->call);
@@ -92,7 +92,7 @@ static void on_exchanged(struct rocketmq_exchange *exchange, const struct broker
         return offset_answer(request, offset);
     self->sheet = rocketmq_sheet_new(request, self->topic, (uint32_t)self->queue, 1);
     rocketmq_pop_fanout_start(self->sheet, exchange->group, BROKER_LEASE_DESCRIBE, false,
-                              on_popped);
+                              on_pop_offsets);
 }
 
 static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {

@@ -54,8 +54,8 @@ void rocketmq_pop_fanout_start(struct rocketmq_sheet *sheet, struct rt_bytes gro
     struct fanout *self = rt_arena_alloc(&request->arena, sizeof(*self));
     *self = (struct fanout){.sheet = sheet,
                             .order = {.act = act,
-                                      .subscription = rocketmq_prefixed(BROKER_POP_GROUP_PREFIX,
-                                                                        group, &request->arena),
+                                      .subscription = rocketmq_prefixed_name(
+                                          BROKER_POP_GROUP_PREFIX, group, &request->arena),
                                       .start.only_moves = only_moves},
                             .done = done,
                             .fan_out = {.count = sheet->count,

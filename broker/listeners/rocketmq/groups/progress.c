@@ -62,7 +62,7 @@ static bool time_find(struct rocketmq_row *row) {
 
 static void topic_next(struct progress *self);
 
-static void on_sheet(struct rocketmq_sheet *sheet) {
+static void on_offsets_filled(struct rocketmq_sheet *sheet) {
     topic_next(sheet->request->state);
 }
 
@@ -76,7 +76,7 @@ static void times_find(struct rocketmq_sheet *sheet) {
                                                 .value = row->offset - 1,
                                                 .avoids_store = true};
     }
-    rocketmq_sheet_fill(sheet, time_find, on_sheet);
+    rocketmq_sheet_fill(sheet, time_find, on_offsets_filled);
 }
 
 static void on_topic(struct rocketmq_lookup *lookup) {
@@ -167,7 +167,7 @@ void rocketmq_progress_handle(struct rocketmq_request *request) {
 
 // RESETS. A row's `offset` is its target.
 
-static bool target_take(struct rocketmq_row *row) {
+static bool reset_target_record(struct rocketmq_row *row) {
     const struct broker_offset_answer *answer = &row->lookup.answer;
     if (row->offset < 0) row->offset = answer->offset < 0 ? answer->bounds.stable : answer->offset;
     return false;
@@ -193,8 +193,8 @@ static void offsets_reset(struct rocketmq_sheet *sheet) {
     rt_buf_fini(&body);
 }
 
-static void on_kinds(struct rocketmq_request *request, const struct broker_refusal *refusal,
-                     struct rt_bytes answer) {
+static void on_offsets_listed(struct rocketmq_request *request,
+                              const struct broker_refusal *refusal, struct rt_bytes answer) {
     if (refusal) return rocketmq_fail(request, refusal);
     struct rocketmq_sheet *sheet = request->state;
     struct rt_reader reader = rt_reader_over(answer);
@@ -217,7 +217,7 @@ static void on_targets(struct rocketmq_sheet *sheet) {
                                bounds->start, bounds->end);
     request->state = sheet;
     rocketmq_coordinator_ask(request, rocketmq_field(request, "group"), ROCKETMQ_LIST_OFFSETS,
-                             RT_BYTES(NULL, 0), on_kinds);
+                             RT_BYTES(NULL, 0), on_offsets_listed);
 }
 
 // A negative time means the end.
@@ -232,7 +232,7 @@ static void on_reset_topic(struct rocketmq_request *request, const struct rocket
     for (size_t i = 0; time_ms >= 0 && sheet->rows->offset < 0 && i < sheet->count; i++)
         sheet->rows[i].lookup.question = (struct broker_offset_question){
             .subject = BROKER_OFFSET_AT_TIME, .value = time_ms, .by_publish_time = true};
-    rocketmq_sheet_fill(sheet, target_take, on_targets);
+    rocketmq_sheet_fill(sheet, reset_target_record, on_targets);
 }
 
 void rocketmq_reset_handle(struct rocketmq_request *request) {

@@ -88,7 +88,7 @@ struct change {
 };
 
 // Failures are ignored: a loop that was not reached learns of the change with its next call.
-static void on_told(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
+static void on_notified(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
     const struct change *self = rt_container_of(fanout, struct change, fanout);
     (void)why;
     (void)answers;
@@ -102,7 +102,7 @@ static void on_changed(struct rocketmq_request *request, const struct broker_ref
     rocketmq_change_audit(request, self->action, "group", self->group,
                           refusal ? refusal->why : NULL);
     if (refusal) return rocketmq_fail(request, refusal);
-    self->fanout = (struct broker_broadcast){.done = on_told};
+    self->fanout = (struct broker_broadcast){.done = on_notified};
     rocketmq_fanout_start(request->server, &self->fanout, ROCKETMQ_TELL_GROUP,
                           coord_group_key(request->conn->space, self->group, &request->arena));
 }
@@ -135,7 +135,7 @@ void rocketmq_group_change(struct rocketmq_request *request, const char *action,
 
 static void popped_topic_leave(struct rocketmq_request *request);
 
-static void on_left(struct rocketmq_sheet *sheet) {
+static void on_leases_deleted(struct rocketmq_sheet *sheet) {
     popped_topic_leave(sheet->request);
 }
 
@@ -146,7 +146,7 @@ static void on_topic(struct rocketmq_lookup *lookup) {
         return rocketmq_fail_for_now(self->request, topic->why);
     if (topic->presence != ROCKETMQ_TOPIC_EXISTS) return popped_topic_leave(self->request);
     rocketmq_pop_fanout_start(rocketmq_sheet_new(self->request, topic, 0, topic->partitions),
-                              self->group, BROKER_LEASE_DELETE, false, on_left);
+                              self->group, BROKER_LEASE_DELETE, false, on_leases_deleted);
 }
 
 static void popped_topic_leave(struct rocketmq_request *request) {
@@ -197,7 +197,7 @@ static void config_append(struct rt_buf *out, const char *name, struct rt_bytes 
     rocketmq_part_append(out, value);
 }
 
-static struct rt_bytes switch_of(bool is_set) {
+static struct rt_bytes flag_text_of(bool is_set) {
     return rt_bytes_of(is_set ? "true" : "");
 }
 
@@ -229,9 +229,9 @@ void rocketmq_group_update_handle(struct rocketmq_request *request) {
     }
     config_append(&bytes, ROCKETMQ_CONFIG_JSON, rt_slice_bytes(request->body));
     config_append(&bytes, ROCKETMQ_CONFIG_OFF,
-                  switch_of(json_is_false(json_object_get(body, "consumeEnable"))));
+                  flag_text_of(json_is_false(json_object_get(body, "consumeEnable"))));
     config_append(&bytes, ROCKETMQ_CONFIG_NO_BROADCAST,
-                  switch_of(json_is_false(json_object_get(body, "consumeBroadcastEnable"))));
+                  flag_text_of(json_is_false(json_object_get(body, "consumeBroadcastEnable"))));
     config_append(&bytes, ROCKETMQ_CONFIG_RETRIES,
                   retries ? rt_decimal_print(json_integer_value(retries), digits)
                           : RT_BYTES(NULL, 0));
@@ -254,7 +254,7 @@ void rocketmq_mode_handle(struct rocketmq_request *request) {
     } else {
         config_append(&bytes,
                       rt_arena_print(&request->arena, ROCKETMQ_CONFIG_MODE_PREFIX "%s", topic),
-                      switch_of(pops));
+                      flag_text_of(pops));
         change_start(request, "setConsumeMode", rt_bytes_of(rt_json_text_of(body, "consumerGroup")),
                      ROCKETMQ_CONFIGURE, &bytes);
     }

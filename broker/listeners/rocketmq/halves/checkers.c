@@ -98,7 +98,7 @@ static bool check_send(struct checker *self, const struct broker_message *check)
 }
 
 // While the client does not read, checks wait for the next round.
-static void checks_pass(struct broker_subscriber_owner *owner) {
+static void checks_forward(struct broker_subscriber_owner *owner) {
     struct checker *self = checker_of(owner);
     const struct broker_message *check;
     if (self->conn->is_closed) return checker_free(self);
@@ -153,7 +153,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     self->grant.revoked = on_revoked;
     broker_grant_watch(&self->grant, &conn->principal, &access);
     self->owner = (struct broker_subscriber_owner){
-        .opened = on_opened, .arrived = checks_pass, .ended = on_ended};
+        .opened = on_opened, .arrived = checks_forward, .ended = on_ended};
     self->subscriber = broker_subscriber_open(conn->server->service, &user, &options, &self->owner);
 }
 
@@ -189,7 +189,7 @@ void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_stag
         if (checker->round != self->round)
             checker_free(checker);
         else if (checker->is_open)
-            checks_pass(&checker->owner);
+            checks_forward(&checker->owner);
     }
 }
 

@@ -60,12 +60,12 @@ static void on_prepared(struct rocketmq_append *append, const struct broker_refu
     if (refusal && refusal->reason == BROKER_REASON_NO_TOPIC && !self->has_created)
         return staging_create(self);
     if (refusal) return rocketmq_fail(self->request, refusal);
-    rocketmq_staging_note(rocketmq_halves_of(self->request->server), &self->staging);
+    rocketmq_staging_register(rocketmq_halves_of(self->request->server), &self->staging);
     self->stored(self->request, self->id.locator, self->id.number);
 }
 
-static bool staging_name(struct rocketmq_request *request, const struct rocketmq_topic *topic,
-                         struct rt_bytes group, struct broker_name *name) {
+static bool staging_name_build(struct rocketmq_request *request, const struct rocketmq_topic *topic,
+                               struct rt_bytes group, struct broker_name *name) {
     const char *full =
         rt_arena_print(&request->arena, "persistent://%s/" BROKER_HALF_PREFIX "%.*s.%.*s",
                        request->conn->space, (int)group.size, (const char *)group.data,
@@ -84,7 +84,7 @@ static struct rocketmq_half_id id_draw(struct rt_loop *loop, struct rt_bytes top
 static void half_store(struct rocketmq_request *request) {
     struct preparing *self = request->state;
     request->state = self->state;
-    rocketmq_conn_note_producer(request->conn, self->group);
+    rocketmq_conn_register_producer(request->conn, self->group);
     rocketmq_append_start(request->server, &self->staging, self->message, 1, &self->append);
 }
 
@@ -99,7 +99,7 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
     int64_t immune_s;
     if (named.size) group = named;
     if (!rocketmq_need_group(request, group)) return;
-    if (!staging_name(request, topic, group, &self->staging))
+    if (!staging_name_build(request, topic, group, &self->staging))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE,
                                "A topic whose name begins with __ or ends with -DLQ takes no "
                                "transactional messages");
@@ -108,15 +108,15 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
     self->stored = stored;
     self->id = id_draw(request->server->loop, topic->given);
     self->append.done = on_prepared;
-    if (!named.size) rocketmq_message_add(message, "PGROUP", group);
-    rocketmq_message_add(message, HALF_ID, id_print(self->id, arena));
-    rocketmq_message_add(message, HALF_PARTITION,
-                         rt_decimal_print(queue, rt_arena_alloc(arena, RT_DECIMAL_SIZE)));
+    if (!named.size) rocketmq_message_add_property(message, "PGROUP", group);
+    rocketmq_message_add_property(message, HALF_ID, id_print(self->id, arena));
+    rocketmq_message_add_property(message, HALF_PARTITION,
+                                  rt_decimal_print(queue, rt_arena_alloc(arena, RT_DECIMAL_SIZE)));
     if (proto_decimal_read(proto_rocketmq_property(properties, "CHECK_IMMUNITY_TIME_IN_SECONDS"),
                            &immune_s) &&
         immune_s >= 0)
-        rocketmq_message_add(message, "half.checkAfter",
-                             rt_bytes_of(rt_arena_print(arena, "%" PRId64 "s", immune_s)));
+        rocketmq_message_add_property(message, "half.checkAfter",
+                                      rt_bytes_of(rt_arena_print(arena, "%" PRId64 "s", immune_s)));
     self->group = group;
     self->state = request->state;
     request->state = self;
@@ -152,7 +152,7 @@ static void verdict_store(struct rocketmq_request *request) {
 }
 
 // Returns false if no staging topic is known. Otherwise the request goes on.
-static bool verdict_place(struct verdict *self) {
+static bool verdict_route(struct verdict *self) {
     struct rocketmq_request *request = self->request;
     const struct rocketmq_staging *found = rocketmq_staging_find(
         rocketmq_halves_of(request->server), rt_bytes_of(request->conn->space),
@@ -167,7 +167,7 @@ static bool verdict_place(struct verdict *self) {
 
 static void on_round(struct rocketmq_round_wait *wait) {
     struct verdict *self = rt_container_of(wait, struct verdict, wait);
-    if (!verdict_place(self))
+    if (!verdict_route(self))
         rocketmq_refuse(self->request, PROTO_ROCKETMQ_ERROR,
                         "No half message of this group is known with this commitLogOffset");
 }
@@ -189,6 +189,6 @@ void rocketmq_handle_verdict(struct rocketmq_request *request) {
     self->properties[1] = (struct proto_pulsar_property){
         RT_BYTES_LITERAL("half.end"), rt_bytes_of(outcome == COMMIT ? "commit" : "rollback")};
     self->wait.done = on_round;
-    if (!verdict_place(self))
+    if (!verdict_route(self))
         rocketmq_round_await(rocketmq_halves_of(request->server), &self->wait);
 }

@@ -70,7 +70,7 @@ static void staging_free(struct rocketmq_halves *self, struct rocketmq_staging *
     rt_free(staging);
 }
 
-void rocketmq_staging_note(struct rocketmq_halves *self, const struct broker_name *name) {
+void rocketmq_staging_register(struct rocketmq_halves *self, const struct broker_name *name) {
     struct rt_arena arena = {0};
     struct rt_bytes local = rt_bytes_skip(name->local, sizeof(BROKER_HALF_PREFIX) - 1);
     const struct rt_bytes group = proto_text_take(&local, '.');
@@ -86,18 +86,18 @@ void rocketmq_staging_note(struct rocketmq_halves *self, const struct broker_nam
 
 // ROUNDS
 
-static void round_soon(struct rocketmq_halves *self) {
+static void listing_schedule(struct rocketmq_halves *self) {
     self->is_wanted = true;
     if (!self->is_listing && !self->is_closed) rt_timer_at(&self->timer, self->next_round_ns);
 }
 
 void rocketmq_round_await(struct rocketmq_halves *self, struct rocketmq_round_wait *wait) {
     rt_list_push_back(&self->waits, &wait->link);
-    round_soon(self);
+    listing_schedule(self);
 }
 
 static void on_found(struct broker_staging_list *list, const struct broker_name *name) {
-    rocketmq_staging_note(rt_container_of(list, struct rocketmq_halves, list), name);
+    rocketmq_staging_register(rt_container_of(list, struct rocketmq_halves, list), name);
 }
 
 static enum broker_name_state staging_state_of(void *context, const char *space,
@@ -123,18 +123,18 @@ static void on_listed(struct broker_staging_list *list, rt_err err) {
         else
             rocketmq_checkers_update(self, staging);
     }
-    if (!err && !self->is_closed) broker_owner_sweep_step(&self->owners, self->server->service);
+    if (!err && !self->is_closed) broker_owner_sweep_continue(&self->owners, self->server->service);
     for (struct rt_list *node; (node = rt_list_pop_front(&self->served_waits));) {
         struct rocketmq_round_wait *wait = rt_container_of(node, struct rocketmq_round_wait, link);
         wait->done(wait);
     }
     if (self->is_wanted)
-        round_soon(self);
+        listing_schedule(self);
     else if (self->group_count && !self->is_closed)
         rt_timer_after(&self->timer, ROUND_MS * RT_NS_PER_MS);
 }
 
-static void round_begin(struct rt_timer *timer) {
+static void listing_begin(struct rt_timer *timer) {
     struct rocketmq_halves *self = rt_container_of(timer, struct rocketmq_halves, timer);
     self->round++;
     self->next_round_ns = rt_loop_now(timer->loop) + ROUND_MIN_MS * RT_NS_PER_MS;
@@ -147,7 +147,7 @@ static void round_begin(struct rt_timer *timer) {
 static void on_producers(struct rocketmq_server *server, bool has_producers) {
     struct rocketmq_halves *self = rocketmq_halves_of(server);
     self->group_count = has_producers ? self->group_count + 1 : self->group_count - 1;
-    round_soon(self);
+    listing_schedule(self);
 }
 
 void rocketmq_staging_topics_open(struct rocketmq_server *server) {
@@ -160,7 +160,7 @@ void rocketmq_staging_topics_open(struct rocketmq_server *server) {
                                                .context = self};
     rt_list_init(&self->waits);
     rt_list_init(&self->served_waits);
-    rt_timer_init(&self->timer, server->loop, round_begin, "rocketmq.companions");
+    rt_timer_init(&self->timer, server->loop, listing_begin, "rocketmq.companions");
     rocketmq_clients_of(server)->producers_changed = on_producers;
 }
 

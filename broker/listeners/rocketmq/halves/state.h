@@ -60,7 +60,7 @@ uint64_t rocketmq_half_tag(struct rt_bytes topic);
 // Returns a staging topic that is known now, valid during this turn, or NULL.
 struct rocketmq_staging *rocketmq_staging_find(struct rocketmq_halves *self, struct rt_bytes space,
                                                struct rt_bytes group, uint64_t tag);
-void rocketmq_staging_note(struct rocketmq_halves *self, const struct broker_name *name);
+void rocketmq_staging_register(struct rocketmq_halves *self, const struct broker_name *name);
 
 struct rocketmq_round_wait {
     void (*done)(struct rocketmq_round_wait *wait);  // also if the list could not be read

@@ -55,8 +55,8 @@ bool rocketmq_loan_lacks_body(const struct broker_message *stored) {
            rt_bytes_equal(stored->properties->key, RT_BYTES_LITERAL(BROKER_OPAQUE_HEADER));
 }
 
-static void letter_make(struct burial *self, const struct broker_message *stored,
-                        const struct proto_rocketmq_message *message) {
+static void dead_letter_build(struct burial *self, const struct broker_message *stored,
+                              const struct proto_rocketmq_message *message) {
     struct rt_arena *arena = &self->popper->request->arena;
     const bool is_from_letters = rocketmq_group_of_topic(message->topic).size;
     struct proto_pulsar_property *properties =
@@ -70,12 +70,13 @@ static void letter_make(struct burial *self, const struct broker_message *stored
                                            .key_is_base64 = stored->key_is_base64,
                                            .is_null = stored->is_null};
     proto_rocketmq_id_encode(message->store_host, message->locator, id);
-    rocketmq_message_add(&self->letter, ROCKETMQ_RETRIES_PROPERTY,
-                         rt_bytes_of(rt_arena_print(arena, "%lld", message->retries + 1LL)));
+    rocketmq_message_add_property(
+        &self->letter, ROCKETMQ_RETRIES_PROPERTY,
+        rt_bytes_of(rt_arena_print(arena, "%lld", message->retries + 1LL)));
     if (!is_from_letters) {
-        rocketmq_message_add(&self->letter, "RETRY_TOPIC", message->topic);
-        rocketmq_message_add(&self->letter, "ORIGIN_MESSAGE_ID",
-                             rt_arena_copy(arena, RT_BYTES(id, sizeof(id))));
+        rocketmq_message_add_property(&self->letter, "RETRY_TOPIC", message->topic);
+        rocketmq_message_add_property(&self->letter, "ORIGIN_MESSAGE_ID",
+                                      rt_arena_copy(arena, RT_BYTES(id, sizeof(id))));
     }
     for (size_t i = 0; i < stored->properties_count; i++) {
         if (!is_replaced(stored->properties[i].key, is_from_letters))
@@ -85,30 +86,30 @@ static void letter_make(struct burial *self, const struct broker_message *stored
 
 // THE STEPS, from the last to the first
 
-static void burial_fail(struct burial *self, const char *why) {
+static void dead_lettering_fail(struct burial *self, const char *why) {
     broker_entry_decoder_free(self->decoder);
     rocketmq_refuse(self->popper->request, PROTO_ROCKETMQ_UNAVAILABLE,
                     "A message cannot be moved to the dead letters, and stays in its queue: %s",
                     why);
 }
 
-static void letter_store(struct burial *self);
+static void dead_letter_store(struct burial *self);
 
-static void letter_next(struct burial *self) {
+static void dead_letter_next(struct burial *self) {
     if (++self->loan < self->borrowing->loans + self->borrowing->loan_count)
-        return letter_store(self);
-    if (self->failure) return burial_fail(self, self->failure);
+        return dead_letter_store(self);
+    if (self->failure) return dead_lettering_fail(self, self->failure);
     broker_entry_decoder_free(self->decoder);
     self->popper->next(self->popper);
 }
 
-static void on_settled(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                       struct rt_bytes answer) {
+static void on_acknowledged(struct broker_retried_call *call, const struct broker_refusal *refusal,
+                            struct rt_bytes answer) {
     (void)answer;
     struct burial *self = rt_container_of(call, struct burial, call);
     if (refusal && refusal->reason != BROKER_REASON_NO_CONSUMER)
-        return burial_fail(self, refusal->why);
-    letter_next(self);
+        return dead_lettering_fail(self, refusal->why);
+    dead_letter_next(self);
 }
 
 static void on_stored(struct rocketmq_append *append, const struct broker_refusal *refusal,
@@ -116,29 +117,29 @@ static void on_stored(struct rocketmq_append *append, const struct broker_refusa
     (void)offset;
     struct burial *self = rt_container_of(append, struct burial, append);
     if (refusal && broker_reason_is_temporary(refusal->reason))
-        return burial_fail(self, refusal->why);
+        return dead_lettering_fail(self, refusal->why);
     if (refusal) {  // perhaps of this message alone, which must not hold up the others
         self->failure = rt_arena_text(&self->popper->request->arena, rt_bytes_of(refusal->why));
-        return letter_next(self);
+        return dead_letter_next(self);
     }
-    self->call = (struct broker_retried_call){.done = on_settled};
-    rocketmq_popper_settle(self->popper, rocketmq_loan_queue(self->popper, self->loan),
-                           self->loan->offset, self->borrowing->order.holder, -1, &self->call);
+    self->call = (struct broker_retried_call){.done = on_acknowledged};
+    rocketmq_popper_ack_or_hide(self->popper, rocketmq_loan_queue(self->popper, self->loan),
+                                self->loan->offset, self->borrowing->order.holder, -1, &self->call);
 }
 
-static void letter_store(struct burial *self) {
+static void dead_letter_store(struct burial *self) {
     struct rocketmq_request *request = self->popper->request;
     struct proto_rocketmq_message message;
     struct rt_buf scratch = {0};
-    if (request->server->is_stopping) return burial_fail(self, "The broker is stopping");
+    if (request->server->is_stopping) return dead_lettering_fail(self, "The broker is stopping");
     const struct broker_message *stored =
         rocketmq_loan_render(self->popper, self->loan, self->decoder, &scratch, &message);
-    if (stored) letter_make(self, stored, &message);
+    if (stored) dead_letter_build(self, stored, &message);
     rt_buf_fini(&scratch);
-    if (!stored) return burial_fail(self, "It cannot be read");
+    if (!stored) return dead_lettering_fail(self, "It cannot be read");
     if (rocketmq_loan_lacks_body(stored)) {
         self->failure = "It is too large";
-        return letter_next(self);
+        return dead_letter_next(self);
     }
     self->append = (struct rocketmq_append){.done = on_stored};
     rocketmq_queue_append(request, &self->lookup.topic, 0, &self->letter, 1, 0, &self->append);
@@ -147,18 +148,18 @@ static void letter_store(struct burial *self) {
 static void on_topic(struct rocketmq_lookup *lookup) {
     struct burial *self = rt_container_of(lookup, struct burial, lookup);
     if (lookup->topic.presence != ROCKETMQ_TOPIC_EXISTS)
-        return burial_fail(self, lookup->topic.why);
+        return dead_lettering_fail(self, lookup->topic.why);
     if (!(lookup->topic.permissions & ROCKETMQ_MAY_WRITE))
-        return burial_fail(self, "Their topic is closed for writing");
-    letter_store(self);
+        return dead_lettering_fail(self, "Their topic is closed for writing");
+    dead_letter_store(self);
 }
 
-void rocketmq_burial_start(struct rocketmq_popper *popper,
-                           const struct broker_borrowing *borrowing) {
+void rocketmq_dead_letters_start(struct rocketmq_popper *popper,
+                                 const struct broker_borrowing *borrowing) {
     struct rocketmq_request *request = popper->request;
     struct burial *self = rt_arena_alloc(&request->arena, sizeof(*self));
     const struct rt_bytes topic =
-        rocketmq_prefixed(ROCKETMQ_LETTERS_PREFIX, popper->group, &request->arena);
+        rocketmq_prefixed_name(ROCKETMQ_LETTERS_PREFIX, popper->group, &request->arena);
     *self = (struct burial){.popper = popper,
                             .borrowing = borrowing,
                             .loan = borrowing->loans,

@@ -37,8 +37,8 @@ struct places {
     struct rt_buf starts, offsets;
 };
 
-static void places_add(struct places *places, const struct proto_rocketmq_message *message,
-                       bool is_first_of_queue) {
+static void offset_info_add(struct places *places, const struct proto_rocketmq_message *message,
+                            bool is_first_of_queue) {
     if (!is_first_of_queue) return rt_buf_print(&places->offsets, ",%" PRId64, message->offset);
     const char *separator = places->starts.size ? ";" : "";
     rt_buf_print(&places->starts, "%s0 %d %" PRId64, separator, message->queue, message->offset);
@@ -88,7 +88,7 @@ static void loans_deliver(struct rocketmq_request *request) {
         needs_check =
             i >= self->permitted && rocketmq_origin_needs_check(request, &message, &access);
         if (needs_check) self->permitted = i + 1;
-        places_add(&places, &message, message.queue != queue);
+        offset_info_add(&places, &message, message.queue != queue);
         proto_rocketmq_message_encode(&message, &body);
         queue = message.queue;
     }
@@ -119,7 +119,7 @@ static void on_borrowed(struct broker_borrowing *borrowing, const struct broker_
     if (refusal) return rocketmq_fail(request, refusal);
     if (borrowing->loan_count &&
         borrowing->loans->deliveries > borrowing->order.terms.deliveries_max)
-        return rocketmq_burial_start(&self->popper, borrowing);
+        return rocketmq_dead_letters_start(&self->popper, borrowing);
     loans_deliver(request);
 }
 
@@ -166,8 +166,8 @@ static void on_settings(struct rocketmq_popper *popper) {
     borrowing->order.start = (struct broker_lease_start){
         .value = rocketmq_number(request, "initMode", FROM_START) == FROM_START ? 0 : INT64_MAX,
         .small_max = ROCKETMQ_SMALL_QUEUE_MESSAGES,
-        .heir_of = rocketmq_prefixed(broker_mirror_traits(BROKER_MIRRORS_OF_ROCKETMQ)->prefix,
-                                     popper->group, arena)};
+        .heir_of = rocketmq_prefixed_name(broker_mirror_traits(BROKER_MIRRORS_OF_ROCKETMQ)->prefix,
+                                          popper->group, arena)};
     popper->next = borrowing_start;
     borrowing_start(popper);
 }

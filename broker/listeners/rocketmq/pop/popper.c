@@ -13,7 +13,8 @@ enum { MEMOS = 64, MEMO_MS = 5000, SETTLE_TIMEOUT_MS = 10000 };
 static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct rocketmq_popper *self = request->state;
     self->topic = topic;
-    self->subscription = rocketmq_prefixed(BROKER_POP_GROUP_PREFIX, self->group, &request->arena);
+    self->subscription =
+        rocketmq_prefixed_name(BROKER_POP_GROUP_PREFIX, self->group, &request->arena);
     self->next(self);
 }
 
@@ -39,7 +40,7 @@ struct memo {
     char key[];  // "GROUP TOPIC"
 };
 
-static struct memo **memo_slot(const struct rocketmq_popper *self, const char **key) {
+static struct memo **settings_cache_slot(const struct rocketmq_popper *self, const char **key) {
     struct rocketmq_request *request = self->request;
     void **state = &request->conn->states[ROCKETMQ_POP];
     if (!*state) *state = rt_alloc_zero(MEMOS, sizeof(struct memo *));
@@ -49,7 +50,7 @@ static struct memo **memo_slot(const struct rocketmq_popper *self, const char **
     return (struct memo **)*state + rt_hash(*key, strlen(*key)) % MEMOS;
 }
 
-static void memo_free(struct memo *memo) {
+static void cache_entry_free(struct memo *memo) {
     if (memo) rt_charge_end(&memo->charge);
     rt_free(memo);
 }
@@ -59,9 +60,9 @@ static void on_settings(struct rocketmq_request *request,
     struct rocketmq_popper *self = request->state;
     struct rt_loop *loop = request->server->loop;
     const char *key;
-    struct memo **slot = memo_slot(self, &key);
+    struct memo **slot = settings_cache_slot(self, &key);
     const size_t key_size = strlen(key) + 1;
-    memo_free(*slot);
+    cache_entry_free(*slot);
     struct memo *memo = *slot = rt_alloc_zero(1, sizeof(*memo) + key_size);
     memcpy(memo->key, key, key_size);
     memo->settings = self->settings = *settings;
@@ -76,7 +77,7 @@ static void on_settings(struct rocketmq_request *request,
 void rocketmq_popper_find_settings(struct rocketmq_popper *popper) {
     const uint64_t now_ns = rt_loop_now(popper->request->server->loop);
     const char *key;
-    struct memo *memo = *memo_slot(popper, &key);
+    struct memo *memo = *settings_cache_slot(popper, &key);
     if (memo && strcmp(memo->key, key) == 0) {
         popper->settings = memo->settings;
         if (now_ns - memo->asked_ns < MEMO_MS * RT_NS_PER_MS) return popper->next(popper);
@@ -88,7 +89,7 @@ void rocketmq_popper_find_settings(struct rocketmq_popper *popper) {
 
 void rocketmq_poppers_forget(struct rocketmq_conn *conn) {
     struct memo **memos = (struct memo **)conn->states[ROCKETMQ_POP];
-    for (size_t i = 0; memos && i < MEMOS; i++) memo_free(memos[i]);
+    for (size_t i = 0; memos && i < MEMOS; i++) cache_entry_free(memos[i]);
     rt_free((void *)memos);
 }
 
@@ -102,8 +103,9 @@ int64_t rocketmq_popper_mark(const struct rocketmq_popper *popper) {
            INT32_MAX;
 }
 
-void rocketmq_popper_settle(const struct rocketmq_popper *popper, uint32_t queue, int64_t offset,
-                            uint64_t holder, int64_t hides_ms, struct broker_retried_call *call) {
+void rocketmq_popper_ack_or_hide(const struct rocketmq_popper *popper, uint32_t queue,
+                                 int64_t offset, uint64_t holder, int64_t hides_ms,
+                                 struct broker_retried_call *call) {
     struct rt_arena *arena = &popper->request->arena;
     const struct broker_lease_settlement settlement = {
         offset, offset, hides_ms < 0 ? BROKER_LEASE_FINISH : BROKER_LEASE_RENEW};

@@ -32,8 +32,9 @@ int64_t rocketmq_popper_mark(const struct rocketmq_popper *popper);
 
 // Acknowledges a message, or hides it for `hides_ms` if that is not negative. The caller has set
 // the `done` of `call`.
-void rocketmq_popper_settle(const struct rocketmq_popper *popper, uint32_t queue, int64_t offset,
-                            uint64_t holder, int64_t hides_ms, struct broker_retried_call *call);
+void rocketmq_popper_ack_or_hide(const struct rocketmq_popper *popper, uint32_t queue,
+                                 int64_t offset, uint64_t holder, int64_t hides_ms,
+                                 struct broker_retried_call *call);
 
 void rocketmq_poppers_forget(struct rocketmq_conn *conn);
 
@@ -41,8 +42,8 @@ void rocketmq_poppers_forget(struct rocketmq_conn *conn);
 
 // Moves the loans of a finished borrowing to the dead letters. Its topics begin with the popper's
 // queue. Runs the popper's `next`, or ends its request with the reason.
-void rocketmq_burial_start(struct rocketmq_popper *popper,
-                           const struct broker_borrowing *borrowing);
+void rocketmq_dead_letters_start(struct rocketmq_popper *popper,
+                                 const struct broker_borrowing *borrowing);
 
 static inline uint32_t rocketmq_loan_queue(const struct rocketmq_popper *popper,
                                            const struct broker_loan *loan) {

@@ -14,8 +14,8 @@ struct settle {
 };
 
 // As in RocketMQ, an acknowledgement that comes too late is no error.
-static void on_settled(struct broker_retried_call *call, const struct broker_refusal *refusal,
-                       struct rt_bytes answer) {
+static void on_ack_or_hide_done(struct broker_retried_call *call,
+                                const struct broker_refusal *refusal, struct rt_bytes answer) {
     (void)answer;
     const struct settle *self = rt_container_of(call, struct settle, call);
     struct rocketmq_request *request = self->popper.request;
@@ -32,27 +32,27 @@ static void on_settled(struct broker_retried_call *call, const struct broker_ref
                            RT_BYTES(NULL, 0));
 }
 
-static void settle_start(struct rocketmq_popper *popper) {
+static void ack_or_hide_start(struct rocketmq_popper *popper) {
     static const struct broker_refusal foreign = {BROKER_REASON_NO_CONSUMER, "It is not from here"};
     struct settle *self = rt_container_of(popper, struct settle, popper);
     self->asked_ms = (int64_t)rocketmq_wall_ms(popper->request->server);
     if (self->revive_queue != rocketmq_popper_mark(popper))
-        return on_settled(&self->call, &foreign, RT_BYTES(NULL, 0));
-    self->call.done = on_settled;
+        return on_ack_or_hide_done(&self->call, &foreign, RT_BYTES(NULL, 0));
+    self->call.done = on_ack_or_hide_done;
     rocketmq_request_charge(popper->request, 0);
-    rocketmq_popper_settle(popper, (uint32_t)popper->queue, self->offset, (uint64_t)self->holder,
-                           self->hides_ms, &self->call);
+    rocketmq_popper_ack_or_hide(popper, (uint32_t)popper->queue, self->offset,
+                                (uint64_t)self->holder, self->hides_ms, &self->call);
 }
 
 static bool word_read(struct rt_bytes *words, int64_t *number) {
     return proto_decimal_read(proto_text_take(words, ' '), number);
 }
 
-void rocketmq_on_settle(struct rocketmq_request *request) {
+void rocketmq_on_ack_or_hide(struct rocketmq_request *request) {
     struct settle *self = rt_arena_zero(&request->arena, 1, sizeof(*self));
     struct rt_bytes handle = rocketmq_field(request, "extraInfo");
     int64_t unused;
-    self->popper = (struct rocketmq_popper){.request = request, .next = settle_start};
+    self->popper = (struct rocketmq_popper){.request = request, .next = ack_or_hide_start};
     self->hides_ms = -1;
     if (!rocketmq_need_number(request, "queueId", 0, INT32_MAX, &self->popper.queue) ||
         !rocketmq_need_number(request, "offset", 0, INT64_MAX, &self->offset))

@@ -126,9 +126,10 @@ static struct rocketmq_place *place_new(struct rocketmq_request *request, struct
     return place;
 }
 
-struct rocketmq_place *rocketmq_place_take(struct rocketmq_request *request, struct rt_bytes group,
-                                           const struct rocketmq_topic *topic, uint32_t queue,
-                                           const struct rocketmq_subscription *subscription) {
+struct rocketmq_place *rocketmq_place_acquire(struct rocketmq_request *request,
+                                              struct rt_bytes group,
+                                              const struct rocketmq_topic *topic, uint32_t queue,
+                                              const struct rocketmq_subscription *subscription) {
     struct rocketmq_place *place;
     uint8_t key[KEY_BYTES_MAX];
     struct rt_writer w = rt_writer_over(key, sizeof(key));
@@ -146,13 +147,13 @@ struct rocketmq_place *rocketmq_place_take(struct rocketmq_request *request, str
     return NULL;
 }
 
-void rocketmq_place_keep(struct rocketmq_place *place) {
+void rocketmq_place_cache(struct rocketmq_place *place) {
     struct places *places = places_of(place->conn);
     struct rocketmq_place *other;
     HASH_FIND(hh, places->kept, place->key, place->key_size, other);
     if (other) rocketmq_place_free(place_unlist(other));
     HASH_ADD(hh, places->kept, key, place->key_size, place);
-    broker_scan_rest(place->scan);
+    broker_scan_idle(place->scan);
     rt_timer_after(&place->idle, IDLE_MS * RT_NS_PER_MS);
 }
 

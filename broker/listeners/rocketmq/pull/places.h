@@ -25,10 +25,11 @@ struct rocketmq_place {
 
 // Lends a place to one pull. Returns NULL after refusing the request, if the filter is invalid or
 // the tenant has no memory.
-struct rocketmq_place *rocketmq_place_take(struct rocketmq_request *request, struct rt_bytes group,
-                                           const struct rocketmq_topic *topic, uint32_t queue,
-                                           const struct rocketmq_subscription *subscription);
-void rocketmq_place_keep(struct rocketmq_place *place);  // its scan has no read under way
+struct rocketmq_place *rocketmq_place_acquire(struct rocketmq_request *request,
+                                              struct rt_bytes group,
+                                              const struct rocketmq_topic *topic, uint32_t queue,
+                                              const struct rocketmq_subscription *subscription);
+void rocketmq_place_cache(struct rocketmq_place *place);  // its scan has no read under way
 void rocketmq_place_free(struct rocketmq_place *place);  // instead; may be NULL
 void rocketmq_places_forget(struct rocketmq_conn *conn);
 

@@ -51,10 +51,10 @@ static void pull_answer(struct pull *self, enum proto_rocketmq_result code, int6
 
 static void pull_end(struct pull *self, enum proto_rocketmq_result code, struct rt_bytes body) {
     pull_answer(self, code, broker_scan_offset(self->place->scan), body);
-    rocketmq_place_keep(self->place);
+    rocketmq_place_cache(self->place);
 }
 
-static void pull_move(struct pull *self, int64_t offset) {
+static void offset_moved_answer(struct pull *self, int64_t offset) {
     pull_answer(self, PROTO_ROCKETMQ_OFFSET_MOVED, offset, RT_BYTES(NULL, 0));
     rocketmq_place_free(self->place);
 }
@@ -90,7 +90,7 @@ static enum stop messages_add(struct pull *self, struct rt_buf *body,
             rocketmq_origin_needs_check(self->request, &message, access))
             return STOP_UNCHECKED;
         proto_rocketmq_message_encode(&message, body);
-        broker_scan_pass(scan);
+        broker_scan_advance(scan);
     }
     return STOP_ENOUGH;
 }
@@ -105,9 +105,9 @@ static void on_read(void *context, enum broker_offset_outcome outcome) {
     self->has_read = true;
     if (!outcome) return pull_continue(self);
     if (outcome == BROKER_OFFSETS_OUT_OF_RANGE && offset < bounds.start)
-        return pull_move(self, bounds.start);
+        return offset_moved_answer(self, bounds.start);
     if (outcome == BROKER_OFFSETS_OUT_OF_RANGE)
-        return pull_move(self, bounds.stable < offset ? bounds.stable : offset);
+        return offset_moved_answer(self, bounds.stable < offset ? bounds.stable : offset);
     rocketmq_fail(self->request, broker_offset_refusal(outcome));
     rocketmq_place_free(self->place);
 }
@@ -140,7 +140,7 @@ static void more_read(struct pull *self) {
 static void origin_check(struct pull *self, struct broker_access access) {
     self->checked = broker_scan_offset(self->place->scan);
     self->request->hurry = NULL;
-    rocketmq_place_keep(self->place);
+    rocketmq_place_cache(self->place);
     self->place = NULL;
     rocketmq_request_permit_unnamed(self->request, access, on_origin_permitted);
 }
@@ -151,11 +151,11 @@ static void too_large_refuse(struct pull *self) {
                     " is larger than RocketMQ's clients accept. "
                     "Move the group behind it",
                     broker_scan_offset(self->place->scan));
-    rocketmq_place_keep(self->place);
+    rocketmq_place_cache(self->place);
 }
 
 // A client that does not read its answers gets no messages, and its next pull is not read.
-static void pull_step(struct rt_account_wait *turn) {
+static void pull_advance(struct rt_account_wait *turn) {
     struct pull *self = rt_container_of(turn, struct pull, turn);
     struct rt_buf *body = &self->request->server->pulled;
     struct broker_access access;
@@ -178,8 +178,8 @@ static void pull_continue(struct pull *self) {
     struct rt_loop *loop = self->request->server->loop;
     struct rt_account *account = broker_principal_account(&self->request->conn->principal);
     if (!rt_account_work_begin(account, loop))
-        return rt_account_await_turn(account, loop, &self->turn, pull_step);
-    pull_step(&self->turn);
+        return rt_account_await_turn(account, loop, &self->turn, pull_advance);
+    pull_advance(&self->turn);
     rt_account_work_end(account, loop);
 }
 
@@ -210,7 +210,7 @@ static bool place_find(struct pull *self) {
     struct rocketmq_subscription subscription = {0};
     if (!subscription_find(self, &subscription)) return false;
     self->place =
-        rocketmq_place_take(self->request, self->group, self->topic, self->queue, &subscription);
+        rocketmq_place_acquire(self->request, self->group, self->topic, self->queue, &subscription);
     return self->place;
 }
 
@@ -228,12 +228,12 @@ static void on_origin_permitted(struct rocketmq_request *request) {
     if (place_find(self)) pull_begin(self, self->checked);
 }
 
-static void on_judged(struct rocketmq_exchange *exchange, const struct broker_refusal *refusal,
-                      int64_t moves_to) {
+static void on_pull_decided(struct rocketmq_exchange *exchange,
+                            const struct broker_refusal *refusal, int64_t moves_to) {
     struct pull *self = rt_container_of(exchange, struct pull, exchange);
     if (refusal) return rocketmq_fail(self->request, refusal);
     if (!place_find(self)) return;
-    if (moves_to >= 0) return pull_move(self, moves_to);
+    if (moves_to >= 0) return offset_moved_answer(self, moves_to);
     pull_begin(self, self->first);
 }
 
@@ -250,7 +250,7 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
                                                 .commit = commit < 0 ? -1 : commit,
                                                 .is_pull = true,
                                                 .pulled = self->first,
-                                                .done = on_judged};
+                                                .done = on_pull_decided};
     rocketmq_exchange_start(&self->exchange, topic, self->queue);
 }
 

@@ -50,7 +50,7 @@ static bool has_id(const struct proto_rocketmq_message *message, struct rt_bytes
 }
 
 // Returns false if it is the second message that fits.
-static bool message_take(struct search *self, const struct broker_message *stored) {
+static bool match_record(struct search *self, const struct broker_message *stored) {
     struct rocketmq_request *request = self->finding->request;
     struct proto_rocketmq_message message;
     struct rt_buf scratch = {0};
@@ -116,7 +116,7 @@ static void on_read(void *context, enum broker_offset_outcome outcome) {
         return search_from(self, offset);
     if (broker_scan_lacks_memory(self->scan)) return wanted_read(self);
     if (!stored) return search_end(self, &held_back);
-    if (!message_take(self, stored)) return search_end(self, &ambiguous);
+    if (!match_record(self, stored)) return search_end(self, &ambiguous);
     if (self->found && self->finding->id.size) return search_end(self, NULL);
     search_from(self, offset + 1);
 }

@@ -9,7 +9,7 @@
 #define BEGINS(text, literal) \
     ((text).size >= sizeof(literal) - 1 && memcmp((text).data, literal, sizeof(literal) - 1) == 0)
 
-static int32_t number_of(struct rt_bytes text) {
+static int32_t int32_parse(struct rt_bytes text) {
     int64_t number;
     return proto_decimal_read(text, &number) ? (int32_t)number : 0;
 }
@@ -32,8 +32,8 @@ static void properties_render(const struct rocketmq_conn *conn, const struct bro
     for (size_t i = 0; i < stored->properties_count; i++) {
         const struct rt_bytes name = first[i].key, value = first[i].value;
         if (comes_first(name)) proto_rocketmq_property_append(text, name, value);
-        if (IS(name, ROCKETMQ_FLAG_PROPERTY)) out->flag = number_of(value);
-        if (IS(name, ROCKETMQ_RETRIES_PROPERTY)) out->retries = number_of(value);
+        if (IS(name, ROCKETMQ_FLAG_PROPERTY)) out->flag = int32_parse(value);
+        if (IS(name, ROCKETMQ_RETRIES_PROPERTY)) out->retries = int32_parse(value);
         if (IS(name, ROCKETMQ_BORN_HOST_PROPERTY)) out->born_host = proto_rocketmq_host_of(value);
         if (IS(name, "half.id")) out->system_flags |= PROTO_ROCKETMQ_COMMITTED;
         shows_key |= IS(name, "KEYS") || IS(name, "__SHARDINGKEY");

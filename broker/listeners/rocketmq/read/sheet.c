@@ -2,7 +2,7 @@
 
 enum { CONCURRENCY = 32 };
 
-static void row_ask(struct rocketmq_row *row) {
+static void row_lookup_start(struct rocketmq_row *row) {
     struct rt_arena arena = {0};
     const struct broker_name name = rocketmq_queue_name(&row->sheet->topic, row->queue, &arena);
     broker_offset_lookup_at_owner(row->sheet->request->server->service, &name, &row->lookup);
@@ -17,7 +17,7 @@ static void on_row(struct broker_offset_lookup *lookup, enum broker_offset_outco
         lookup->answer = (struct broker_offset_answer){0};
     else if (outcome)
         sheet->failure = outcome;
-    if (!sheet->failure && sheet->answered && sheet->answered(row)) return row_ask(row);
+    if (!sheet->failure && sheet->answered && sheet->answered(row)) return row_lookup_start(row);
     sheet->ended++;
     rocketmq_sheet_fill(sheet, sheet->answered, sheet->done);
 }
@@ -47,7 +47,7 @@ void rocketmq_sheet_fill(struct rocketmq_sheet *sheet, bool (*answered)(struct r
     sheet->done = done;
     while (!sheet->failure && sheet->started < sheet->count &&
            sheet->started - sheet->ended < CONCURRENCY)
-        row_ask(&sheet->rows[sheet->started++]);
+        row_lookup_start(&sheet->rows[sheet->started++]);
     if (sheet->ended < sheet->started) return;
     if (sheet->failure == BROKER_OFFSETS_NONE)
         return rocketmq_refuse(sheet->request, PROTO_ROCKETMQ_ERROR,

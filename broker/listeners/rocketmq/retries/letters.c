@@ -93,7 +93,7 @@ void rocketmq_letter_store(struct rocketmq_request *request, struct rt_bytes gro
                            struct proto_rocketmq_message message, bool is_dead,
                            rocketmq_stored_fn *stored) {
     struct letter *self = rt_arena_alloc(&request->arena, sizeof(*self));
-    const struct rt_bytes topic = rocketmq_prefixed(
+    const struct rt_bytes topic = rocketmq_prefixed_name(
         is_dead ? ROCKETMQ_LETTERS_PREFIX : ROCKETMQ_RETRY_PREFIX, group, &request->arena);
     *self = (struct letter){.lookup = rocketmq_lookup_of(request, topic, on_topic),
                             .message = message,

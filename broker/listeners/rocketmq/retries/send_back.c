@@ -53,7 +53,7 @@ static void on_permitted(struct rocketmq_request *request) {
 // THE MESSAGE. A client shows a retry as a message of its first topic, so `originTopic` does not
 // tell in which of the two topics it lies. A search where the locator does not fit reads nothing.
 
-static void search(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
+static void message_search(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct send_back *self = request->state;
     self->finding.topic = topic;
     rocketmq_finding_start(&self->finding);
@@ -69,7 +69,8 @@ static void on_found(struct rocketmq_finding *finding, const struct broker_refus
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ERROR,
                                "Neither the topic nor the group's retries have this message");
     self->has_tried_origin = true;
-    if (!message) return rocketmq_request_find_consumed(request, origin, -1, self->group, search);
+    if (!message)
+        return rocketmq_request_find_consumed(request, origin, -1, self->group, message_search);
     self->message = message;
     struct broker_access access;
     if (!rocketmq_origin_needs_check(request, message, &access)) return on_permitted(request);
@@ -87,7 +88,7 @@ void rocketmq_send_back_handle(struct rocketmq_request *request) {
                                               .done = on_found};
     self->group = group;
     request->state = self;
-    rocketmq_request_find_consumed(request,
-                                   rocketmq_prefixed(ROCKETMQ_RETRY_PREFIX, group, &request->arena),
-                                   -1, group, search);
+    rocketmq_request_find_consumed(
+        request, rocketmq_prefixed_name(ROCKETMQ_RETRY_PREFIX, group, &request->arena), -1, group,
+        message_search);
 }

@@ -147,7 +147,8 @@ static const char *single_read(struct sending *self) {
                                     self->stored);
 }
 
-static const char *member_check(const struct proto_rocketmq_message *message, uint64_t now_ms) {
+static const char *batch_member_check(const struct proto_rocketmq_message *message,
+                                      uint64_t now_ms) {
     bool is_half;
     uint64_t due_ms = 0;
     const char *why = kind_read(message, now_ms, &is_half, &due_ms);
@@ -160,7 +161,7 @@ static const char *batch_read(struct sending *self) {
     struct rocketmq_request *request = self->request;
     struct proto_rocketmq_message member = self->message;
     const uint64_t now_ms = rocketmq_wall_ms(request->server);
-    const char *why = member_check(&member, now_ms);
+    const char *why = batch_member_check(&member, now_ms);
     if (why) return why;
     if (self->is_retry) return "A batch cannot be sent to the retries of a group";
     if (member.system_flags & PROTO_ROCKETMQ_COMPRESSED) return "A batch cannot be compressed";
@@ -170,7 +171,7 @@ static const char *batch_read(struct sending *self) {
     self->stored = rt_arena_alloc(&request->arena, self->count * sizeof(*self->stored));
     struct rt_bytes rest = self->message.body;
     for (size_t i = 0; !why && i < self->count && proto_rocketmq_batch_next(&rest, &member); i++) {
-        why = member_check(&member, now_ms);
+        why = batch_member_check(&member, now_ms);
         if (!why)
             why = rocketmq_message_convert(request->server, &member, 0, &request->arena,
                                            &self->stored[i]);

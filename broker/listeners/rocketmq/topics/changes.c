@@ -52,8 +52,8 @@ static void on_managed(struct broker_manage_request *managing) {
     self->next(request);
 }
 
-static void manage(struct change *self, struct broker_manage_request managing,
-                   rocketmq_step_fn *next) {
+static void manage_start(struct change *self, struct broker_manage_request managing,
+                         rocketmq_step_fn *next) {
     self->managing = managing;
     if (!managing.topic.size) self->managing.topic = self->lookup.topic.name.full;
     self->managing.is_vouched = true;
@@ -114,17 +114,17 @@ static void topic_create(struct rocketmq_request *request) {
     const struct broker_manage_request creation =
         rocketmq_topic_creation(request->server, &self->lookup.topic.name, partitions_wanted(self));
     (void)properties_put(self, creation.value);
-    manage(self, creation, rocketmq_answer_ok);
+    manage_start(self, creation, rocketmq_answer_ok);
 }
 
-static void topic_grow(struct rocketmq_request *request) {
+static void partitions_add(struct rocketmq_request *request) {
     struct change *self = request->state;
     if (partitions_wanted(self) == self->lookup.topic.partitions)
         return rocketmq_answer_ok(request);
-    manage(self,
-           (struct broker_manage_request){.action = BROKER_MANAGE_GROW,
-                                          .partitions = partitions_wanted(self)},
-           rocketmq_answer_ok);
+    manage_start(self,
+                 (struct broker_manage_request){.action = BROKER_MANAGE_GROW,
+                                                .partitions = partitions_wanted(self)},
+                 rocketmq_answer_ok);
 }
 
 // The limits come first, so that no route shows a new queue that was not asked for.
@@ -134,10 +134,10 @@ static void topic_configure(struct rocketmq_request *request) {
     if (!topic->is_partitioned && partitions_wanted(self) > 1)
         return rocketmq_refuse(request, PROTO_ROCKETMQ_BAD_ARGUMENT,
                                "The topic is not partitioned, so it can have only one queue");
-    manage(self,
-           (struct broker_manage_request){.action = BROKER_MANAGE_SET_PROPERTIES,
-                                          .value = properties_put(self, json_object())},
-           topic_grow);
+    manage_start(self,
+                 (struct broker_manage_request){.action = BROKER_MANAGE_SET_PROPERTIES,
+                                                .value = properties_put(self, json_object())},
+                 partitions_add);
 }
 
 static void on_found_for_update(struct rocketmq_lookup *lookup) {
@@ -185,10 +185,11 @@ void rocketmq_topic_update(struct rocketmq_request *request) {
 // DELETING. A deletion runs for an absent topic too, which completes an interrupted one.
 
 static void topic_remove(struct change *self, struct rt_bytes full, rocketmq_step_fn *next) {
-    manage(self,
-           (struct broker_manage_request){
-               .action = BROKER_MANAGE_DELETE, .topic = full, .is_global = true, .is_forced = true},
-           next);
+    manage_start(
+        self,
+        (struct broker_manage_request){
+            .action = BROKER_MANAGE_DELETE, .topic = full, .is_global = true, .is_forced = true},
+        next);
 }
 
 static void next_staging_remove(struct rocketmq_request *request) {

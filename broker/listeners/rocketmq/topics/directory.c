@@ -142,7 +142,7 @@ static void search_end(struct rocketmq_search *search) {
     lookup->done(lookup);
 }
 
-static void on_limit(struct rt_timer *timer) {
+static void on_timeout(struct rt_timer *timer) {
     search_end(rt_container_of(timer, struct rocketmq_search, limit));
 }
 
@@ -155,7 +155,7 @@ static void search_answer(struct rocketmq_search *search, const struct rocketmq_
 
 // CHANGES
 
-static void line_advance(struct line *line);
+static void lookup_queue_advance(struct line *line);
 
 static struct rocketmq_search *first_search(const struct line *line) {
     return rt_list_is_empty(&line->searches)
@@ -163,7 +163,7 @@ static struct rocketmq_search *first_search(const struct line *line) {
                : rt_container_of(line->searches.next, struct rocketmq_search, link);
 }
 
-static void line_manage(struct line *line) {
+static void manage_start(struct line *line) {
     const struct rocketmq_search *search = first_search(line);
     const struct rocketmq_request *request = search ? search->lookup->request : NULL;
     struct broker_principal broker;
@@ -181,7 +181,7 @@ static void exemption_end(struct line *line, bool is_safe) {
     line->properties = NULL;
     line->needs_no_exemption = is_safe;
     if (is_safe) line->read_for = 0;
-    line_advance(line);
+    lookup_queue_advance(line);
 }
 
 static void on_exempted(struct broker_manage_request *managing) {
@@ -195,7 +195,7 @@ static void on_exempted(struct broker_manage_request *managing) {
 static bool needs_exemption(const struct line *line, const json_t *properties,
                             struct broker_retention inherited) {
     return broker_log_needs_exemption(
-        properties, broker_survey_space_properties(line->server->service, &line->topic.name),
+        properties, broker_survey_namespace_properties(line->server->service, &line->topic.name),
         inherited);
 }
 
@@ -209,7 +209,7 @@ static void on_retention(struct broker_defaults_query *defaults, rt_err err) {
                                        .value = json_pack("{s:s}", BROKER_LOG_EXEMPTION, "true"),
                                        .is_vouched = true,
                                        .done = on_exempted};
-    line_manage(line);
+    manage_start(line);
 }
 
 // Returns false if the topic needs no exemption, whatever the retention of its namespace is.
@@ -245,8 +245,8 @@ void rocketmq_directory_visit(struct rocketmq_visit *visit) {
     rocketmq_visit_end(visit);
 }
 
-static void on_borrowed(struct broker_broadcast *borrowing, const char *why,
-                        struct rt_bytes answer) {
+static void on_peer_answer(struct broker_broadcast *borrowing, const char *why,
+                           struct rt_bytes answer) {
     struct line *line = rt_container_of(borrowing, struct line, borrowing);
     struct item *item = item_new(line);
     struct rocketmq_topic *topic = &item->topic;
@@ -266,7 +266,7 @@ static void on_borrowed(struct broker_broadcast *borrowing, const char *why,
         broker_cached_topic_discard(&item->cached);
     else
         broker_topic_cache_add(&item->cached, item->key);
-    line_advance(line);
+    lookup_queue_advance(line);
 }
 
 // READING
@@ -295,7 +295,7 @@ static void on_read(struct broker_record_watch *watch, rt_err err,
         broker_cached_topic_discard(&item->cached);
     else
         broker_topic_cache_add(&item->cached, item->key);
-    line_advance(line);
+    lookup_queue_advance(line);
 }
 
 // Returns false if nothing can be read now.
@@ -306,7 +306,7 @@ static bool read_start(struct line *line) {
     if (server->is_stopping) return false;
     if (broker_service_lacks_metadata(server->service)) {
         if (cached_find(directory_of(server), line->key)) return false;
-        line->borrowing = (struct broker_broadcast){.done = on_borrowed};
+        line->borrowing = (struct broker_broadcast){.done = on_peer_answer};
         rocketmq_fanout_start(server, &line->borrowing, ROCKETMQ_ASK_TOPIC, line->key);
         return true;
     }
@@ -326,7 +326,7 @@ static void creation_end(struct line *line, enum rocketmq_presence if_missing, c
     broker_manage_fini(&line->managing);
     line->managing = (struct broker_manage_request){0};
     line->read_for = 0;
-    line_advance(line);
+    lookup_queue_advance(line);
 }
 
 static void on_created(struct broker_manage_request *creation) {
@@ -362,7 +362,7 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
         line->server, &line->topic.name,
         has_one_queue ? 1 : rocketmq_first_queues(defaults, search->lookup->creates));
     line->managing.done = on_created;
-    line_manage(line);
+    manage_start(line);
 }
 
 static bool needs_creation(const struct line *line, const struct rocketmq_search *search) {
@@ -372,7 +372,7 @@ static bool needs_creation(const struct line *line, const struct rocketmq_search
 
 // LINES
 
-static void line_free(struct line *line) {
+static void lookup_queue_free(struct line *line) {
     struct broker_service *service = line->server->service;
     struct directory *directory = directory_of(line->server);
     assert(directory->lines);
@@ -383,7 +383,7 @@ static void line_free(struct line *line) {
 }
 
 // Runs when nothing of the line is under way.
-static void line_advance(struct line *line) {
+static void lookup_queue_advance(struct line *line) {
     for (struct rocketmq_search *search; (search = first_search(line));) {
         const struct rocketmq_lookup *lookup = search->lookup;
         const struct rocketmq_topic *cached = cached_find(directory_of(line->server), line->key);
@@ -403,23 +403,24 @@ static void line_advance(struct line *line) {
                                           &line->defaults);
         }
     }
-    line_free(line);
+    lookup_queue_free(line);
 }
 
-static void on_line_start(struct rt_task *task) {
-    line_advance(rt_container_of(task, struct line, start));
+static void on_lookup_queue_start(struct rt_task *task) {
+    lookup_queue_advance(rt_container_of(task, struct line, start));
 }
 
-static struct line *line_find(struct directory *directory, struct rt_bytes key) {
+static struct line *lookup_queue_find(struct directory *directory, struct rt_bytes key) {
     struct line *line = NULL;
     HASH_FIND(hh, directory->lines, key.data, key.size, line);
     return line;
 }
 
-static struct line *line_get(struct rocketmq_server *server, const struct rocketmq_lookup *lookup) {
+static struct line *lookup_queue_get(struct rocketmq_server *server,
+                                     const struct rocketmq_lookup *lookup) {
     struct directory *directory = directory_of(server);
     const struct rt_bytes key = key_of(directory, lookup->space, lookup->given);
-    struct line *line = line_find(directory, key);
+    struct line *line = lookup_queue_find(directory, key);
     if (line) return line;
     line = RT_NEW(struct line);
     line->server = server;
@@ -430,7 +431,7 @@ static struct line *line_get(struct rocketmq_server *server, const struct rocket
     rt_list_init(&line->searches);
     HASH_ADD_KEYPTR(hh, directory->lines, line->key.data, line->key.size, line);
     broker_service_ref(server->service);
-    rt_task_init(&line->start, on_line_start, "rocketmq.lookup");
+    rt_task_init(&line->start, on_lookup_queue_start, "rocketmq.lookup");
     rt_defer(server->loop, &line->start);
     return line;
 }
@@ -438,7 +439,7 @@ static struct line *line_get(struct rocketmq_server *server, const struct rocket
 bool rocketmq_directory_is_searching(struct rocketmq_server *server, const char *space,
                                      struct rt_bytes given) {
     struct directory *directory = directory_of(server);
-    return directory->lines && line_find(directory, key_of(directory, space, given));
+    return directory->lines && lookup_queue_find(directory, key_of(directory, space, given));
 }
 
 void rocketmq_lookup_start(struct rocketmq_server *server, struct rocketmq_lookup *lookup) {
@@ -446,7 +447,7 @@ void rocketmq_lookup_start(struct rocketmq_server *server, struct rocketmq_looku
     struct rocketmq_search *search = lookup->search = RT_NEW(struct rocketmq_search);
     search->lookup = lookup;
     rt_list_init(&search->link);
-    rt_timer_init(&search->limit, server->loop, on_limit, "rocketmq.lookup_limit");
+    rt_timer_init(&search->limit, server->loop, on_timeout, "rocketmq.lookup_limit");
     lookup->topic = (struct rocketmq_topic){.why = undecided};
     if (!rocketmq_topic_resolve(lookup->space, lookup->given, lookup->arena, &lookup->topic.name)) {
         lookup->topic = (struct rocketmq_topic){.presence = ROCKETMQ_TOPIC_ILLEGAL,
@@ -454,7 +455,7 @@ void rocketmq_lookup_start(struct rocketmq_server *server, struct rocketmq_looku
         return rt_timer_after(&search->limit, 0);
     }
     lookup->topic.given = rt_arena_copy(lookup->arena, lookup->given);
-    struct line *line = line_get(server, lookup);
+    struct line *line = lookup_queue_get(server, lookup);
     search->number = ++line->last;
     rt_list_push_back(&line->searches, &search->link);
     rt_timer_after(&search->limit, LIMIT_MS * RT_NS_PER_MS);

@@ -48,18 +48,18 @@ static struct rocketmq_line *line_of(struct broker_writer_owner *owner) {
     return rt_container_of(owner, struct rocketmq_line, owner);
 }
 
-static void step_later(struct rocketmq_line *line) {
+static void advance_later(struct rocketmq_line *line) {
     rt_flush_later(line->server->loop, &line->step);
 }
 
 // RESULTS
 
-static void failure_note(struct rocketmq_line *line, enum broker_handle_status status,
-                         const char *why) {
+static void failure_record(struct rocketmq_line *line, enum broker_handle_status status,
+                           const char *why) {
     if (line->failure) return;
     line->failure = status;
     if (why) snprintf(line->why, sizeof(line->why), "%s", why);
-    step_later(line);
+    advance_later(line);
 }
 
 static enum broker_reason reason_of(enum broker_handle_status status) {
@@ -107,7 +107,7 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     struct rocketmq_line *line = first->line;
     const enum broker_handle_status status = written->result.status;
     line->entries--;
-    step_later(line);
+    advance_later(line);
     if (status == BROKER_HANDLE_NOT_ALLOWED && first->sharers > 1 && !written->may_be_stored) {
         line->shares = false;
         return entry_move(first, &line->returned);
@@ -123,7 +123,8 @@ static void on_written(struct broker_write *write, const struct broker_write_res
 
 // SENDING
 
-static bool may_share(const struct rocketmq_line *line, const struct rocketmq_append *append) {
+static bool may_share_entry(const struct rocketmq_line *line,
+                            const struct rocketmq_append *append) {
     const struct broker_message *message = append->messages;
     return line->shares && append->count == 1 && !message->has_key && !message->is_single &&
            !message->deliver_at_ms;
@@ -137,12 +138,12 @@ static size_t message_bytes(const struct broker_message *message) {
 }
 
 // Returns how many of the waiting appends form the next entry, or 0 if that entry may still grow.
-static size_t sharers_count(const struct rocketmq_line *line) {
+static size_t entry_appends_count(const struct rocketmq_line *line) {
     size_t count = 0, bytes = 0;
     rt_list_each (node, &line->waiting) {
         const struct rocketmq_append *append = append_of(node);
         bytes += message_bytes(append->messages);
-        if (!may_share(line, append) || bytes > SHARED_BYTES_MAX) return count ? count : 1;
+        if (!may_share_entry(line, append) || bytes > SHARED_BYTES_MAX) return count ? count : 1;
         count++;
     }
     return line->entries < WINDOW ? count : 0;
@@ -164,7 +165,7 @@ static enum broker_handle_status entry_publish(struct rocketmq_line *line,
 
 // A full writer has entries under way, and each result brings another step.
 static void waiting_send(struct rocketmq_line *line) {
-    for (size_t sharers; (sharers = sharers_count(line));) {
+    for (size_t sharers; (sharers = entry_appends_count(line));) {
         struct rocketmq_append *first = append_of(line->waiting.next);
         first->sharers = sharers;
         const enum broker_handle_status status = entry_publish(line, first);
@@ -173,7 +174,7 @@ static void waiting_send(struct rocketmq_line *line) {
             line->entries++;
             entry_move(first, &line->sent);
         } else if (status != BROKER_HANDLE_TOO_BIG) {
-            return failure_note(line, status, broker_handle_status_text(status));
+            return failure_record(line, status, broker_handle_status_text(status));
         } else if (sharers > 1) {
             line->shares = false;
         } else {
@@ -188,14 +189,14 @@ static void waiting_send(struct rocketmq_line *line) {
 // THE WRITER
 
 static void on_ended(struct broker_writer_owner *owner, const struct broker_handle_result *result) {
-    failure_note(line_of(owner), result->status, result->why);
+    failure_record(line_of(owner), result->status, result->why);
 }
 
 static void on_opened(struct broker_writer_owner *owner,
                       const struct broker_handle_result *result) {
     if (result->status) return on_ended(owner, result);
     line_of(owner)->is_open = true;
-    step_later(line_of(owner));
+    advance_later(line_of(owner));
 }
 
 static struct rocketmq_append *oldest_of(const struct rocketmq_line *line) {
@@ -265,12 +266,12 @@ static void line_free(struct rocketmq_line *line) {
     broker_service_unref(server->service);
 }
 
-static void line_step(struct rt_flush *flush) {
+static void line_advance(struct rt_flush *flush) {
     struct rocketmq_line *line = rt_container_of(flush, struct rocketmq_line, step);
     const bool is_closed = rocketmq_writing_of(line->server)->is_closed;
-    if (is_closed) failure_note(line, BROKER_HANDLE_CLOSED, "The broker is stopping");
+    if (is_closed) failure_record(line, BROKER_HANDLE_CLOSED, "The broker is stopping");
     if (line->failure) failure_handle(line);
-    if (is_closed) return oldest_of(line) ? step_later(line) : line_free(line);
+    if (is_closed) return oldest_of(line) ? advance_later(line) : line_free(line);
     rt_list_splice(&line->returned, &line->waiting);
     rt_list_splice(&line->waiting, &line->returned);
     if (!line->writer && !rt_list_is_empty(&line->waiting)) writer_open(line);
@@ -292,8 +293,8 @@ static void on_tick(struct rt_timer *timer) {
     if (!oldest && ++line->idle_ticks > IDLE_TICKS) return line_free(line);
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
     if (oldest && is_overdue(line, oldest))
-        failure_note(line, BROKER_HANDLE_TIMED_OUT,
-                     line->why[0] ? NULL : "The topic has not stored the message in time");
+        failure_record(line, BROKER_HANDLE_TIMED_OUT,
+                       line->why[0] ? NULL : "The topic has not stored the message in time");
 }
 
 static struct rocketmq_line *line_new(struct rocketmq_server *server,
@@ -310,7 +311,7 @@ static struct rocketmq_line *line_new(struct rocketmq_server *server,
     rt_list_init(&line->sent);
     rt_list_init(&line->returned);
     rt_list_init(&line->waiting);
-    rt_flush_init(&line->step, line_step, "rocketmq.write");
+    rt_flush_init(&line->step, line_advance, "rocketmq.write");
     rt_timer_init(&line->tick, server->loop, on_tick, "rocketmq.write_tick");
     rt_timer_after(&line->tick, TICK_MS * RT_NS_PER_MS);
     HASH_ADD_KEYPTR(hh, rocketmq_writing_of(server)->lines[line_kind], line->topic,
@@ -335,7 +336,7 @@ void rocketmq_append_start(struct rocketmq_server *server, const struct broker_n
     append->began_ns = rt_loop_now(server->loop);
     rt_list_push_back(&line->waiting, &append->link);
     line->idle_ticks = 0;
-    step_later(line);
+    advance_later(line);
 }
 
 void rocketmq_lines_close(struct rocketmq_server *server) {
@@ -343,5 +344,5 @@ void rocketmq_lines_close(struct rocketmq_server *server) {
     self->is_closed = true;
     for (size_t i = 0; i < ROCKETMQ_LINE_KINDS; i++)
         for (struct rocketmq_line *line = self->lines[i]; line; line = line->hh.next)
-            step_later(line);
+            advance_later(line);
 }

@@ -22,7 +22,8 @@ const char *rocketmq_message_convert(struct rocketmq_server *server,
                                      struct broker_message *stored);
 
 // Adds one of the `more_properties` that were reserved. Name and value are borrowed.
-void rocketmq_message_add(struct broker_message *stored, const char *name, struct rt_bytes value);
+void rocketmq_message_add_property(struct broker_message *stored, const char *name,
+                                   struct rt_bytes value);
 
 // Owned by the caller, and borrowed with its messages until `done`.
 struct rocketmq_append {

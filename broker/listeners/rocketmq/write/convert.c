@@ -58,8 +58,8 @@ static bool is_reserved(struct rt_bytes name) {
     return false;
 }
 
-static struct rt_bytes joined(struct rt_bytes first, struct rt_bytes second,
-                              struct rt_arena *arena) {
+static struct rt_bytes bytes_join(struct rt_bytes first, struct rt_bytes second,
+                                  struct rt_arena *arena) {
     uint8_t *both = rt_arena_alloc(arena, first.size + second.size);
     memcpy(both, first.data, first.size);
     memcpy(both + first.size, second.data, second.size);
@@ -85,15 +85,16 @@ static void property_add(struct broker_message *stored, struct rt_bytes name,
     all[stored->properties_count++] = (struct proto_pulsar_property){name, value};
 }
 
-void rocketmq_message_add(struct broker_message *stored, const char *name, struct rt_bytes value) {
+void rocketmq_message_add_property(struct broker_message *stored, const char *name,
+                                   struct rt_bytes value) {
     property_add(stored, rt_bytes_of(name), value);
 }
 
 static void number_add(struct broker_message *stored, const char *name, int32_t number,
                        struct rt_arena *arena) {
     if (number)
-        rocketmq_message_add(stored, name,
-                             rt_decimal_print(number, rt_arena_alloc(arena, RT_DECIMAL_SIZE)));
+        rocketmq_message_add_property(
+            stored, name, rt_decimal_print(number, rt_arena_alloc(arena, RT_DECIMAL_SIZE)));
 }
 
 static struct rt_bytes host_print(struct proto_rocketmq_host host, struct rt_arena *arena) {
@@ -118,10 +119,11 @@ static const char *properties_convert(struct rt_bytes rest, struct rt_arena *are
         if (rt_bytes_equal(name, RT_BYTES_LITERAL("KEYS"))) words = value;
         if (!is_all_text && !is_text(name)) return "The name of a property is no UTF-8";
         if (!is_all_text && !is_text(value)) {
-            name = joined(name, RT_BYTES_LITERAL(BROKER_BASE64_SUFFIX), arena);
+            name = bytes_join(name, RT_BYTES_LITERAL(BROKER_BASE64_SUFFIX), arena);
             value = base64_of(value, arena);
         }
-        if (is_reserved(name)) name = joined(RT_BYTES_LITERAL(ROCKETMQ_USER_PREFIX), name, arena);
+        if (is_reserved(name))
+            name = bytes_join(RT_BYTES_LITERAL(ROCKETMQ_USER_PREFIX), name, arena);
         property_add(stored, name, value);
     }
     while (!stored->key.size && words.size) stored->key = proto_text_take(&words, ' ');
@@ -152,8 +154,8 @@ const char *rocketmq_message_convert(struct rocketmq_server *server,
     number_add(stored, ROCKETMQ_FLAG_PROPERTY, message->flag, arena);
     number_add(stored, ROCKETMQ_RETRIES_PROPERTY, message->retries, arena);
     if (message->born_host.address)
-        rocketmq_message_add(stored, ROCKETMQ_BORN_HOST_PROPERTY,
-                             host_print(message->born_host, arena));
+        rocketmq_message_add_property(stored, ROCKETMQ_BORN_HOST_PROPERTY,
+                                      host_print(message->born_host, arena));
     return NULL;
 }
 

@@ -34,7 +34,7 @@ static uint64_t now_ms_of(const struct expiring *self) {
 static bool is_held(const struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_part *part = subscription->topic->parts;
     if ((!subscription->consumer_count || broker_subscription_is_shared(subscription)) &&
-        queue_dead_letters_await(subscription, ordinal))
+        queue_dead_letters_is_pending(subscription, ordinal))
         return true;
     for (; part->kind != &broker_part_expiry; part = part->next) {
         const struct broker_batch_acks *left =
@@ -103,20 +103,21 @@ static bool is_expired(struct expiring *self, uint64_t ordinal,
 
 // Returns whether the entry comes after a dead letter that is not stored yet, which a cumulative
 // acknowledgement would remove.
-static bool follows_letter(const struct expiring *self, uint64_t ordinal) {
+static bool is_behind_dead_letter(const struct expiring *self, uint64_t ordinal) {
     if (!self->letters || broker_subscription_is_shared(self->subscription)) return false;
     uint64_t first = queue_dead_letters_first(self->letters);
     return first && first < ordinal;
 }
 
-enum broker_dispatch_decision expiring_see(struct expiring *self, const struct managed_entry *entry,
-                                           const struct broker_entry_facts *facts,
-                                           uint64_t deadline_ms) {
+enum broker_dispatch_decision expiring_filter_entry(struct expiring *self,
+                                                    const struct managed_entry *entry,
+                                                    const struct broker_entry_facts *facts,
+                                                    uint64_t deadline_ms) {
     uint64_t ordinal = entry->ordinal;
-    if (deadline_ms != EXPIRY_NEVER) expiring_look_far(self);
+    if (deadline_ms != EXPIRY_NEVER) expiring_widen_sweep(self);
     if (queue_dead_letters_have(self->letters, ordinal)) return BROKER_DISPATCH_SEND;
     if (!is_expired(self, ordinal, facts, deadline_ms, true))
-        return follows_letter(self, ordinal) ? BROKER_DISPATCH_WAIT : BROKER_DISPATCH_SEND;
+        return is_behind_dead_letter(self, ordinal) ? BROKER_DISPATCH_WAIT : BROKER_DISPATCH_SEND;
     if (is_held(self->subscription, ordinal)) return BROKER_DISPATCH_SEND;
     return entry_expire(self, ordinal) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
@@ -138,7 +139,7 @@ bool expiring_keeps_chunk(struct broker_subscription *subscription,
     return queue_dead_letters_have(self->letters, ordinal);
 }
 
-static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
+static void on_dead_letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
     const struct expiring *self = rt_container_of(owner, struct expiring, lettering);
     (void)ordinal;
     broker_subscription_wake(self->subscription);
@@ -166,7 +167,7 @@ static void alarms_clear(struct expiring *self) {
 
 // Removes the alarms of acknowledged entries, and rings alarms that are due by `until_ms`. Returns
 // the time of the next one.
-static uint64_t alarms_sift(struct expiring *self, uint64_t until_ms) {
+static uint64_t alarms_prune_and_fire(struct expiring *self, uint64_t until_ms) {
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     uint64_t next_ms = EXPIRY_NEVER;
     size_t kept = 0;
@@ -188,7 +189,7 @@ static uint64_t alarms_sift(struct expiring *self, uint64_t until_ms) {
 static void alarm_add(struct expiring *self, uint64_t ordinal, uint64_t at_ms) {
     if (!broker_ordinal_set_add(&self->alarmed, ordinal)) return;
     if (self->alarm_count == self->alarm_capacity) {
-        (void)alarms_sift(self, 0);
+        (void)alarms_prune_and_fire(self, 0);
         self->alarm_capacity = 2 * self->alarm_count + NEAR;
         self->alarms = rt_realloc(self->alarms, self->alarm_capacity * sizeof(*self->alarms));
     }
@@ -198,7 +199,7 @@ static void alarm_add(struct expiring *self, uint64_t ordinal, uint64_t at_ms) {
 
 static void timer_fire(struct rt_timer *timer) {
     struct expiring *self = rt_container_of(timer, struct expiring, timer);
-    uint64_t next_ms = alarms_sift(self, now_ms_of(self));
+    uint64_t next_ms = alarms_prune_and_fire(self, now_ms_of(self));
     if (self->alarm_count) return timer_arm(self, next_ms);
     alarms_clear(self);
 }
@@ -209,7 +210,7 @@ static bool sweep_removes(struct queue_sweeper_owner *owner, const struct manage
     uint64_t deadline_ms = expiry_deadline(facts), now_ms = now_ms_of(self);
     if (deadline_ms == EXPIRY_NEVER || queue_dead_letters_have(self->letters, entry->ordinal))
         return false;
-    expiring_look_far(self);
+    expiring_widen_sweep(self);
     if (self->makes_letters && facts->is_replicated &&
         deadline_ms < EXPIRY_NEVER - ORIGIN_FIRST_MS &&
         broker_subscription_is_replicated(self->subscription))
@@ -234,7 +235,7 @@ struct expiring *expiring_new(struct broker_subscription *subscription) {
     self->subscription = subscription;
     self->sweeping = (struct queue_sweeper_owner){
         .kind = &broker_part_expiry, .removes = sweep_removes, .kept_max = NEAR};
-    self->lettering = (struct queue_dead_letters_owner){.ended = letter_ended};
+    self->lettering = (struct queue_dead_letters_owner){.ended = on_dead_letter_ended};
     rt_timer_init(&self->timer, subscription->topic->loop, timer_fire, "broker.expiry");
     return self;
 }
@@ -253,7 +254,7 @@ void expiring_configure(struct expiring *self, bool is_on) {
     alarms_clear(self);
 }
 
-void expiring_look_far(struct expiring *self) {
+void expiring_widen_sweep(struct expiring *self) {
     self->sweeping.kept_max = FAR;
 }
 

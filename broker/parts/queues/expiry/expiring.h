@@ -35,14 +35,15 @@ void expiring_free(struct expiring *self);  // NULL: does nothing
 void expiring_configure(struct expiring *self, bool is_on);
 // Makes the sweeper look far past the first live message. Called when the topic has messages with a
 // deadline.
-void expiring_look_far(struct expiring *self);
+void expiring_widen_sweep(struct expiring *self);
 void expiring_restart(struct expiring *self);  // the subscription was reset
 
 // Decides about an entry that is about to be sent. An entry that becomes a dead letter passes here,
 // and has to be withheld (`is_entry_withheld` in part.h).
-enum broker_dispatch_decision expiring_see(struct expiring *self, const struct managed_entry *entry,
-                                           const struct broker_entry_facts *facts,
-                                           uint64_t deadline_ms);
+enum broker_dispatch_decision expiring_filter_entry(struct expiring *self,
+                                                    const struct managed_entry *entry,
+                                                    const struct broker_entry_facts *facts,
+                                                    uint64_t deadline_ms);
 // Implements the feature's hook `is_chunk_needed`.
 bool expiring_keeps_chunk(struct broker_subscription *subscription,
                           const struct broker_chunk_key *key, uint64_t ordinal);

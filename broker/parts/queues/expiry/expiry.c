@@ -40,7 +40,7 @@ uint64_t broker_expiry_deadline(const struct broker_topic *topic,
 // Returns whether expiry applies to the topic. Only administrators can switch it on, since it
 // concerns all subscriptions. Staging topics (names that begin with __) are excluded: a half
 // message's time to live starts when it reaches its target.
-static bool is_wanted(const struct broker_topic *topic) {
+static bool is_expiry_enabled(const struct broker_topic *topic) {
     if (!broker_queue_flag(topic, NULL, BROKER_QUEUE_MODE) &&
         !broker_queue_text(topic, NULL, BROKER_QUEUE_TTL).size &&
         !broker_queue_text(topic, NULL, BROKER_QUEUE_EXPIRED).size)
@@ -60,13 +60,13 @@ static void subscription_configure(const struct expiry *self,
         broker_subscription_is_reserved(self->part.topic->topics, rt_bytes_of(subscription->name)))
         return;
     if (!expiring) expiring = expiring_new(subscription);
-    if (self->has_mortals) expiring_look_far(expiring);
+    if (self->has_mortals) expiring_widen_sweep(expiring);
     expiring_configure(expiring, self->is_on);
 }
 
 static void on_settings_change(struct broker_topic *topic) {
     struct expiry *self = expiry_of(topic);
-    bool is_on = is_wanted(topic);
+    bool is_on = is_expiry_enabled(topic);
     if (!self && !is_on) return;
     if (!self) {
         self = RT_NEW(struct expiry);
@@ -84,17 +84,17 @@ static void destroy(struct broker_part *part) {
 
 // PUBLISHING
 
-static void mortals_note(struct expiry *self) {
+static void deadline_seen_mark(struct expiry *self) {
     self->has_mortals = true;
     for (const struct broker_subscription *each = self->part.topic->subscriptions; each;
          each = each->hh.next) {
         struct expiring *expiring = expiring_of(each);
-        if (expiring) expiring_look_far(expiring);
+        if (expiring) expiring_widen_sweep(expiring);
     }
 }
 
-static void wrong_note(struct expiry *self, const struct broker_publish *publish,
-                       const char *property) {
+static void invalid_ttl_report(struct expiry *self, const struct broker_publish *publish,
+                               const char *property) {
     struct rt_bytes producer = publish->producer->name;
     if (self->wrong++) return;
     rt_log_warn(
@@ -127,8 +127,8 @@ static void before_append(struct broker_part *part, struct broker_publish *publi
     if (!self->is_on || publish->facts->is_marker) return;
     const struct expiry_stamp stamp =
         expiry_stamp_of(publish->facts, broker_stats_now_ms(part->topic->topics), self->ceiling_ms);
-    if (stamp.wrong) wrong_note(self, publish, stamp.wrong);
-    if (stamp.is_mortal && !self->has_mortals) mortals_note(self);
+    if (stamp.wrong) invalid_ttl_report(self, publish, stamp.wrong);
+    if (stamp.is_mortal && !self->has_mortals) deadline_seen_mark(self);
     if (stamp.property) entry_stamp(part->topic->loop, append, &stamp);
 }
 
@@ -157,11 +157,11 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
     struct expiring *expiring = expiring_of(subscription);
     if (!expiring && (subscription->cursor || !self->is_on)) return BROKER_DISPATCH_SEND;
     uint64_t deadline_ms = self->is_on ? expiry_deadline(facts) : EXPIRY_NEVER;
-    if (expiring) return expiring_see(expiring, entry, facts, deadline_ms);
+    if (expiring) return expiring_filter_entry(expiring, entry, facts, deadline_ms);
     if (deadline_ms == EXPIRY_NEVER) return BROKER_DISPATCH_SEND;
     // A reader has a consumer. A fetch has none, and no subscription that could keep feature state.
     if (subscription->consumer_count)
-        return expiring_see(expiring_new(subscription), entry, facts, deadline_ms);
+        return expiring_filter_entry(expiring_new(subscription), entry, facts, deadline_ms);
     bool is_late = deadline_ms <= broker_stats_now_ms(subscription->topic->topics);
     return is_late ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }

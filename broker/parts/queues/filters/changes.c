@@ -21,7 +21,7 @@ struct record {
 };
 
 // Returns the index of `name` in `names`, or NUMBERS if the name belongs to another feature.
-static size_t index_of(struct rt_bytes name) {
+static size_t property_index_of(struct rt_bytes name) {
     size_t index = 0;
     while (index < NUMBERS && !rt_bytes_equal(name, rt_bytes_of(names[index]))) index++;
     return index;
@@ -32,7 +32,8 @@ static struct record record_read(const struct broker_subscription *subscription)
     size_t count = 0;
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(subscription->cursor, &count);
-    for (size_t i = 0; i < count; i++) values[index_of(numbers[i].name)] = numbers[i].value;
+    for (size_t i = 0; i < count; i++)
+        values[property_index_of(numbers[i].name)] = numbers[i].value;
     struct record record = {.checksum = values[CHECKSUM], .was_divided = values[DIVIDED] != 0};
     if (values[ENTRY] >= 0)
         record.changed_last =
@@ -50,7 +51,7 @@ static void record_write(const struct broker_subscription *subscription, struct 
         managed_cursor_position_properties(subscription->cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + NUMBERS, sizeof(*numbers));
     for (size_t i = 0; i < count; i++) {
-        if (index_of(old[i].name) == NUMBERS) numbers[kept++] = old[i];
+        if (property_index_of(old[i].name) == NUMBERS) numbers[kept++] = old[i];
     }
     for (size_t i = 0; i < NUMBERS; i++)
         numbers[kept++] = (struct proto_ml_number){rt_bytes_of(names[i]), values[i]};

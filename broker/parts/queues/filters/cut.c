@@ -7,8 +7,8 @@
 enum { UNCOMPRESSED_MAX = 4096 };  // a smaller payload is not worth compressing
 
 // Lists the messages that a compaction has left, if the cut batch has placeholders.
-static void remaining_write(const struct broker_entry_messages *batch, const uint64_t *layout,
-                            struct rt_writer *fields) {
+static void kept_indexes_write(const struct broker_entry_messages *batch, const uint64_t *layout,
+                               struct rt_writer *fields) {
     for (uint32_t i = 0, place = 0; i < batch->count; i++) {
         if (!filter_mask_has(layout, i)) continue;
         if (!batch->items[i].is_removed)
@@ -55,7 +55,7 @@ rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *lay
         rt_buf_append(&plain, batch->items[i].encoded);
         has_placeholders |= batch->items[i].is_removed;
     }
-    if (has_placeholders) remaining_write(batch, layout, &w);
+    if (has_placeholders) kept_indexes_write(batch, layout, &w);
     rt_err err = batch_encode(batch, rt_buf_bytes(&plain), filter_mask_size(layout, batch->count),
                               &fields, out);
     rt_buf_fini(&plain);

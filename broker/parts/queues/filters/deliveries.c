@@ -24,7 +24,7 @@ struct filter_delivery {
     uint64_t masks[];  // the layout, then its messages that are not acknowledged yet
 };
 
-static uint64_t *open_of(struct filter_delivery *delivery) {
+static uint64_t *open_mask_of(struct filter_delivery *delivery) {
     return delivery->masks + filter_mask_words(delivery->count);
 }
 
@@ -73,7 +73,7 @@ static struct filter_delivery *delivery_add(struct filter_subscription *self,
     made->count = view->count;
     made->is_in_txns = old && old->is_in_txns;
     memcpy(made->masks, view->layout, size);
-    filter_mask_and(open_of(made), view->layout, view->ready, view->count);
+    filter_mask_and(open_mask_of(made), view->layout, view->ready, view->count);
     if (old) delivery_free(self, old);
     deliveries_purge(self);
     HASH_ADD(hh, self->deliveries, ordinal, sizeof(made->ordinal), made);
@@ -85,16 +85,17 @@ static struct filter_delivery *delivery_add(struct filter_subscription *self,
 // Returns which other layouts of the batch a client may have received. This doubt lasts until the
 // batch is acknowledged, since an id may come at any time. A crash or a seek may have undone the
 // acknowledgements that narrowed a forgotten delivery.
-static enum filter_doubt doubt_of(const struct filter_subscription *self,
-                                  const struct filter_group *group, const struct filter_view *view,
-                                  uint64_t ordinal, bool is_unsteady) {
+static enum filter_doubt ack_ambiguity_of(const struct filter_subscription *self,
+                                          const struct filter_group *group,
+                                          const struct filter_view *view, uint64_t ordinal,
+                                          bool is_unsteady) {
     if (!ordinal || view->count == 1 || (!group->number && !self->changes))
         return FILTER_DOUBT_NONE;
     struct filter_delivery *old = delivery_find(self, ordinal);
     bool is_forgotten = ordinal <= self->forgotten_last;
     if (ordinal <= self->changed_last || (is_forgotten && is_unsteady)) return FILTER_DOUBT_LAYOUT;
     // An application may have replaced its consumer by one with another filter, and kept the ids.
-    if (old && old->filter != group->hh.hashv && filter_mask_size(open_of(old), old->count))
+    if (old && old->filter != group->hh.hashv && filter_mask_size(open_mask_of(old), old->count))
         return FILTER_DOUBT_LAYOUT;
     if (old && old->doubt) return old->doubt;
     bool may_be_narrowed = broker_subscription_is_shared(self->subscription) &&
@@ -139,7 +140,8 @@ static void padding_begin(struct filter_subscription *self, struct filter_member
 // Returns whether acknowledged messages are cut away, too. Clients with default settings need that
 // for a batch of which another consumer has had a part. It requires a filter on the consumer or on
 // the subscription: only then does the next owner of the topic know that ids may need mapping.
-static bool narrows(const struct filter_subscription *self, const struct filter_group *group) {
+static bool may_narrow_layout(const struct filter_subscription *self,
+                              const struct filter_group *group) {
     return self->divides && broker_subscription_is_shared(self->subscription) &&
            (group->number || self->own.identity.size);
 }
@@ -155,7 +157,7 @@ static bool layout_choose(struct filter_subscription *self, struct filter_group 
     uint32_t size = filter_mask_size(view->layout, view->count);
     // The group's own acknowledgements do not change a layout that it has had.
     bool is_repeated = old && old->group == group->number && old->changes == self->changes;
-    if (narrows(self, group) && (!is_repeated || old->count == view->count))
+    if (may_narrow_layout(self, group) && (!is_repeated || old->count == view->count))
         filter_mask_and(view->layout, view->layout, is_repeated ? old->masks : view->unacked,
                         view->count);
     for (uint32_t i = 0; i < view->count; i++) {
@@ -182,14 +184,14 @@ static void ack_set_project(struct filter_subscription *self, const struct filte
     delivery->batch = is_whole ? NULL : filter_mask_lend(self->topic, false, view->other, size);
 }
 
-static void uncut_count(struct filter_subscription *self, const struct filter_group *group,
-                        const struct broker_delivery *delivery, bool has_failed) {
+static void uncut_stats_record(struct filter_subscription *self, const struct filter_group *group,
+                               const struct broker_delivery *delivery, bool has_failed) {
     self->counts.accepted += broker_batch_acks_left(delivery->batch, delivery->facts->messages);
     self->topic->opaque_entries += has_failed || self->own.has_failed || group->judge.has_failed;
 }
 
-static void cut_count(struct filter_subscription *self, const struct filter_view *view,
-                      uint64_t ordinal, uint32_t rest) {
+static void cut_stats_record(struct filter_subscription *self, const struct filter_view *view,
+                             uint64_t ordinal, uint32_t rest) {
     uint32_t unacked = filter_mask_size(view->unacked, view->count);
     uint32_t within = filter_mask_common(view->unacked, view->layout, view->count);
     self->counts.accepted += filter_mask_common(view->ready, view->layout, view->count);
@@ -202,9 +204,9 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
                                                  struct broker_delivery *delivery) {
     struct filter_group *group = member->group;
     uint64_t ordinal = delivery->entry->ordinal;
-    const struct filter_view view = filter_view_of(self, delivery);
+    const struct filter_view view = filter_view_build(self, delivery);
     bool is_unsteady = layout_choose(self, group, &view, ordinal);
-    enum filter_doubt doubt = doubt_of(self, group, &view, ordinal, is_unsteady);
+    enum filter_doubt doubt = ack_ambiguity_of(self, group, &view, ordinal, is_unsteady);
     // All chunks of a message are sent whole, also if the filter has changed since the first one.
     enum form form =
         delivery->facts->is_chunk ? FORM_STORED : form_choose(self, member, &view, ordinal, doubt);
@@ -215,9 +217,9 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
         (form == FORM_PADDED ? fillers_hide : ack_set_project)(self, &view, delivery);
         filter_mask_without(view.other, view.open, view.layout, view.count);
         rest = filter_mask_size(view.other, view.count);
-        cut_count(self, &view, ordinal, rest);
+        cut_stats_record(self, &view, ordinal, rest);
     } else {
-        uncut_count(self, group, delivery, form != FORM_STORED);
+        uncut_stats_record(self, group, delivery, form != FORM_STORED);
         filter_mask_fill(view.layout, view.count);
         form = FORM_STORED;
     }
@@ -252,7 +254,7 @@ static bool may_remove_entry(const struct filter_subscription *self,
 }
 
 // Returns how many messages a batch with this `ack_set` has at least.
-static size_t least_count(const uint64_t *words, size_t count) {
+static size_t min_batch_size(const uint64_t *words, size_t count) {
     while (count && !words[count - 1]) count--;
     return count ? 64 * count - (size_t)__builtin_clzll(words[count - 1]) : 0;
 }
@@ -263,14 +265,14 @@ static bool has_stored_indexes(const struct filter_member *member,
                                const struct filter_delivery *delivery,
                                const struct broker_entry_id *id) {
     if (id->batch_size) return id->batch_size >= delivery->count;
-    return least_count(id->unacked, id->unacked_words) >= delivery->count ||
+    return min_batch_size(id->unacked, id->unacked_words) >= delivery->count ||
            member->pads_from == FILTER_DOUBT_NONE;
 }
 
 // Decides whether an id without the stored indexes can be mapped. An id for a whole batch names no
 // indexes, so only a wrong size can rule it out.
-static enum broker_filters_mapping cut_id_judge(const struct filter_delivery *delivery,
-                                                const struct broker_entry_id *id) {
+static enum broker_filters_mapping cut_id_classify(const struct filter_delivery *delivery,
+                                                   const struct broker_entry_id *id) {
     bool is_padded = delivery->form == FORM_PADDED;
     if (id->batch_size &&
         (is_padded || id->batch_size != filter_mask_size(delivery->masks, delivery->count)))
@@ -281,7 +283,8 @@ static enum broker_filters_mapping cut_id_judge(const struct filter_delivery *de
 }
 
 // Whether an id with the stored indexes acknowledges any message of the layout.
-static bool meets_layout(const struct filter_delivery *delivery, const struct broker_entry_id *id) {
+static bool id_acks_any_in_layout(const struct filter_delivery *delivery,
+                                  const struct broker_entry_id *id) {
     for (size_t i = 0; i < filter_mask_words(delivery->count); i++) {
         if (delivery->masks[i] & ~(i < id->unacked_words ? id->unacked[i] : 0)) return true;
     }
@@ -291,8 +294,8 @@ static bool meets_layout(const struct filter_delivery *delivery, const struct br
 // Maps the id to the indexes of the stored batch. Messages outside the layout stay unacknowledged
 // in the mapped id, or two transactions would conflict about them. Unless they are kept, they are
 // acknowledged here.
-static void id_spread(struct filter_subscription *self, struct filter_delivery *delivery,
-                      struct broker_entry_id *id, bool is_stored, struct rt_arena *arena) {
+static void id_map_to_stored(struct filter_subscription *self, struct filter_delivery *delivery,
+                             struct broker_entry_id *id, bool is_stored, struct rt_arena *arena) {
     uint32_t count = delivery->count;
     size_t words = filter_mask_words(count);
     uint64_t *mapped = rt_arena_zero(arena, 2 * words, sizeof(*mapped)), *outside = mapped + words;
@@ -300,7 +303,7 @@ static void id_spread(struct filter_subscription *self, struct filter_delivery *
         filter_mask_copy(mapped, count, id->unacked, id->unacked_words);
     else
         filter_mask_spread(mapped, id->unacked, id->unacked_words, delivery->masks, count);
-    filter_mask_and(open_of(delivery), open_of(delivery), mapped, count);
+    filter_mask_and(open_mask_of(delivery), open_mask_of(delivery), mapped, count);
     filter_mask_fill(outside, count);
     filter_mask_without(outside, outside, delivery->masks, count);
     filter_mask_or(mapped, mapped, outside, count);
@@ -311,7 +314,7 @@ static void id_spread(struct filter_subscription *self, struct filter_delivery *
                                       words);
 }
 
-static void offer_again(struct broker_subscription *subscription, uint64_t ordinal) {
+static void entry_redeliver(struct broker_subscription *subscription, uint64_t ordinal) {
     broker_subscription_release(subscription, ordinal);
     (void)broker_ordinal_set_add(&subscription->again, ordinal);
     broker_subscription_wake(subscription);
@@ -319,13 +322,13 @@ static void offer_again(struct broker_subscription *subscription, uint64_t ordin
 
 // Offers a padded batch again after an acknowledgement was ignored. The Go client never
 // acknowledges such a batch as a whole, so it would stay at the consumer.
-static void padded_repeat(const struct broker_consumer *consumer,
-                          const struct filter_delivery *delivery) {
+static void padded_redeliver(const struct broker_consumer *consumer,
+                             const struct filter_delivery *delivery) {
     const struct broker_pending *pending =
         broker_pending_of(consumer->subscription, delivery->ordinal);
     if (delivery->form == FORM_PADDED && pending && pending->consumer == consumer &&
         consumer->subscription->type == BROKER_SUB_SHARED)
-        offer_again(consumer->subscription, delivery->ordinal);
+        entry_redeliver(consumer->subscription, delivery->ordinal);
 }
 
 // Returns whether the `ack_set` may combine several deliveries of a batch. Outside transactions,
@@ -346,22 +349,23 @@ static enum broker_filters_mapping id_map(struct filter_member *member,
         // Only an id for the whole entry can count, and padding would prevent that.
         member->pads_from = FILTER_DOUBT_NEVER;
         delivery->pads_next = delivery->is_in_txns = false;
-        padded_repeat(member->consumer, delivery);
+        padded_redeliver(member->consumer, delivery);
         return BROKER_FILTERS_AMBIGUOUS;
     }
     delivery->is_in_txns |= is_in_txn && id->unacked_words;
     bool is_stored = has_stored_indexes(member, delivery, id);
     enum broker_filters_mapping mapping =
-        is_stored ? BROKER_FILTERS_MAPPED : cut_id_judge(delivery, id);
-    if (is_stored && is_in_txn && !meets_layout(delivery, id)) mapping = BROKER_FILTERS_UNKNOWN;
+        is_stored ? BROKER_FILTERS_MAPPED : cut_id_classify(delivery, id);
+    if (is_stored && is_in_txn && !id_acks_any_in_layout(delivery, id))
+        mapping = BROKER_FILTERS_UNKNOWN;
     if (is_partial(id) && (mapping || delivery->form == FORM_PADDED)) {
         delivery->pads_next = true;
         padding_begin(self, member, delivery->doubt);
     }
-    if (mapping && !is_in_txn) padded_repeat(member->consumer, delivery);
+    if (mapping && !is_in_txn) padded_redeliver(member->consumer, delivery);
     if (mapping) return mapping;
     bool leaves_rest = delivery->has_rest && filter_keeps_rest(self);
-    if (id->unacked_words || leaves_rest) id_spread(self, delivery, id, is_stored, arena);
+    if (id->unacked_words || leaves_rest) id_map_to_stored(self, delivery, id, is_stored, arena);
     return BROKER_FILTERS_MAPPED;
 }
 
@@ -386,17 +390,18 @@ enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consu
 }
 
 // An entry that is not pending is already being redelivered.
-void broker_filters_acked(struct broker_subscription *subscription,
-                          struct proto_ml_position position) {
+void broker_filters_on_ack(struct broker_subscription *subscription,
+                           struct proto_ml_position position) {
     struct filter_subscription *self = filter_subscription_of(subscription);
     uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(subscription->topic->log), position);
     struct filter_delivery *delivery = self && self->divides ? delivery_find(self, ordinal) : NULL;
-    if (!delivery || !delivery->has_rest || filter_mask_size(open_of(delivery), delivery->count))
+    if (!delivery || !delivery->has_rest ||
+        filter_mask_size(open_mask_of(delivery), delivery->count))
         return;
     const struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (!pending) return;
     broker_stats_acked(pending->consumer, pending->messages);
-    offer_again(subscription, ordinal);
+    entry_redeliver(subscription, ordinal);
 }
 
 // SEEKS
@@ -433,7 +438,7 @@ bool filter_seek_apply(struct filter_subscription *self, struct filter_group *gr
     if (!ordinal || ordinal != self->sought.ordinal) return false;
     if (view->opened->messages.form == BROKER_ENTRY_BATCH &&
         !layout_choose(self, group, view, ordinal)) {
-        bool is_padded = least_count(self->sought.words, self->sought.word_count) > view->count;
+        bool is_padded = min_batch_size(self->sought.words, self->sought.word_count) > view->count;
         // The client skips the messages in front of the index that it has named.
         if (is_padded) self->sought_padded = ordinal;
         if (is_padded)

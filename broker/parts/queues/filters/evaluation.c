@@ -24,7 +24,7 @@ RT_ALWAYS_INLINE struct filter_value evaluate(struct evaluation *self,
     return operator_evaluate(self, node);
 }
 
-static void text_charge(struct evaluation *self, struct rt_bytes text) {
+static void text_work_charge(struct evaluation *self, struct rt_bytes text) {
     self->work -= (int64_t)(text.size / BYTES_PER_STEP);
 }
 
@@ -35,7 +35,7 @@ static struct filter_value as_number(const struct evaluation *self, struct filte
     return converts ? filter_number_parse(filter_text_of(value)) : value;
 }
 
-static struct filter_value as_truth(const struct evaluation *self, struct filter_value value) {
+static struct filter_value as_boolean(const struct evaluation *self, struct filter_value value) {
     if (value.type == FILTER_TEXT && self->expression->converts)
         return filter_boolean_parse(filter_text_of(value));
     return value.type == FILTER_BOOLEAN ? value : FILTER_UNKNOWN;
@@ -57,13 +57,13 @@ static struct filter_value compare(struct evaluation *self, unsigned orders, str
     bool is_unequal = orders == (FILTER_LESS | FILTER_GREATER);
     bool converts = self->expression->converts, is_equality = is_unequal || orders == FILTER_EQUAL;
     if (a.type == FILTER_TEXT && b.type == FILTER_TEXT && (is_equality || !converts)) {
-        text_charge(self, filter_text_of(a.size < b.size ? a : b));
+        text_work_charge(self, filter_text_of(a.size < b.size ? a : b));
         return filter_boolean(
             has_order(orders, rt_bytes_compare(filter_text_of(a), filter_text_of(b))));
     }
     bool has_boolean = a.type == FILTER_BOOLEAN || b.type == FILTER_BOOLEAN;
-    if (converts) a = has_boolean ? as_truth(self, a) : as_number(self, a);
-    if (converts) b = has_boolean ? as_truth(self, b) : as_number(self, b);
+    if (converts) a = has_boolean ? as_boolean(self, a) : as_number(self, a);
+    if (converts) b = has_boolean ? as_boolean(self, b) : as_number(self, b);
     if (a.type == FILTER_NULL || b.type == FILTER_NULL) return FILTER_UNKNOWN;
     if (filter_is_number(a) && filter_is_number(b))
         return filter_boolean(has_order(orders, filter_numbers_compare(a, b)));
@@ -71,7 +71,7 @@ static struct filter_value compare(struct evaluation *self, unsigned orders, str
     return filter_boolean(has_order(orders, a.boolean - b.boolean));
 }
 
-static bool is(struct filter_value truth, bool boolean) {
+static bool is_boolean(struct filter_value truth, bool boolean) {
     return truth.type == FILTER_BOOLEAN && truth.boolean == boolean;
 }
 
@@ -80,10 +80,10 @@ static struct filter_value between_evaluate(struct evaluation *self, const struc
     value = as_number(self, value);
     const struct filter_value above =
         compare(self, FILTER_GREATER | FILTER_EQUAL, value, evaluate(self, low));
-    if (is(above, false)) return above;
+    if (is_boolean(above, false)) return above;
     const struct filter_value below =
         compare(self, FILTER_LESS | FILTER_EQUAL, value, evaluate(self, low->next));
-    return is(below, true) ? above : below;
+    return is_boolean(below, true) ? above : below;
 }
 
 static struct filter_value numbers_search(struct evaluation *self, const struct filter_node *item,
@@ -101,7 +101,7 @@ static struct filter_value numbers_search(struct evaluation *self, const struct 
 static bool text_test(struct evaluation *self, const struct filter_node *node,
                       struct rt_bytes text) {
     if (node->kind == FILTER_NODE_LIKE) return filter_like_matches(node->like, text, &self->work);
-    text_charge(self, text);
+    text_work_charge(self, text);
     if (node->kind == FILTER_NODE_IN_TEXTS)
         return bsearch(&text, node->texts.items, node->texts.count, sizeof(text),
                        filter_texts_compare) != NULL;
@@ -129,8 +129,8 @@ static struct filter_value chain_evaluate(struct evaluation *self,
                                           const struct filter_node *operand, bool decisive) {
     struct filter_value result = filter_boolean(!decisive);
     for (; operand && self->work >= 0; operand = operand->next) {
-        struct filter_value truth = as_truth(self, evaluate(self, operand));
-        if (is(truth, decisive)) return truth;
+        struct filter_value truth = as_boolean(self, evaluate(self, operand));
+        if (is_boolean(truth, decisive)) return truth;
         if (truth.type == FILTER_NULL) result = truth;
     }
     return result;
@@ -157,7 +157,7 @@ static struct filter_value operator_evaluate(struct evaluation *self,
     case FILTER_NODE_ARITHMETIC: return arithmetic_evaluate(self, first);
     case FILTER_NODE_AND: return chain_evaluate(self, first, false);
     case FILTER_NODE_OR: return chain_evaluate(self, first, true);
-    case FILTER_NODE_NOT: return negation(as_truth(self, evaluate(self, first)));
+    case FILTER_NODE_NOT: return negation(as_boolean(self, evaluate(self, first)));
     case FILTER_NODE_COMPARISON: {
         const struct filter_value left = evaluate(self, first);
         return compare(self, node->orders, left, evaluate(self, first->next));
@@ -180,7 +180,7 @@ bool filter_expression_matches(struct filter_expression *expression,
     if (!expression->root) return true;
     struct evaluation self = {expression, *work};
     self.work -= (int64_t)filter_names_bind(&expression->names, message, producer);
-    bool matches = is(as_truth(&self, evaluate(&self, expression->root)), true);
+    bool matches = is_boolean(as_boolean(&self, evaluate(&self, expression->root)), true);
     *work = self.work;
     return matches;
 }

@@ -3,7 +3,7 @@
 static const char *const properties[FILTER_DIALECTS] = {
     [FILTER_TAGS] = "queue.tags", [FILTER_SQL] = "queue.filter", [FILTER_JMS] = "jms.selector"};
 
-static bool is(struct rt_bytes text, const char *word) {
+static bool text_equals(struct rt_bytes text, const char *word) {
     return rt_bytes_equal(text, rt_bytes_of(word));
 }
 
@@ -11,18 +11,19 @@ static bool is(struct rt_bytes text, const char *word) {
 
 void filter_request_add(struct filter_request *self, struct rt_bytes key, struct rt_bytes value) {
     for (size_t i = 0; i < FILTER_DIALECTS; i++) {
-        if (is(key, properties[i])) self->texts[i] = value;
+        if (text_equals(key, properties[i])) self->texts[i] = value;
     }
-    if (is(key, "queue.unmatched") && value.size)
-        self->unmatched = is(value, "keep")   ? FILTER_UNMATCHED_KEEP
-                          : is(value, "drop") ? FILTER_UNMATCHED_DROP
-                                              : FILTER_UNMATCHED_WRONG;
-    if (is(key, "queue.indexes")) self->indexes = value;
-    if (is(key, "jms.filtering")) self->is_jms = is(value, "true");
-    if (is(key, "jms.filter.JMSConnectionID")) self->connection = value;
-    if (is(key, "jms.force.drop.rejected")) self->forces_drop = is(value, "true");
-    if (is(key, "jms.selector.reject.action"))
-        self->jms_unmatched = is(value, "drop") ? FILTER_UNMATCHED_DROP : FILTER_UNMATCHED_KEEP;
+    if (text_equals(key, "queue.unmatched") && value.size)
+        self->unmatched = text_equals(value, "keep")   ? FILTER_UNMATCHED_KEEP
+                          : text_equals(value, "drop") ? FILTER_UNMATCHED_DROP
+                                                       : FILTER_UNMATCHED_WRONG;
+    if (text_equals(key, "queue.indexes")) self->indexes = value;
+    if (text_equals(key, "jms.filtering")) self->is_jms = text_equals(value, "true");
+    if (text_equals(key, "jms.filter.JMSConnectionID")) self->connection = value;
+    if (text_equals(key, "jms.force.drop.rejected")) self->forces_drop = text_equals(value, "true");
+    if (text_equals(key, "jms.selector.reject.action"))
+        self->jms_unmatched =
+            text_equals(value, "drop") ? FILTER_UNMATCHED_DROP : FILTER_UNMATCHED_KEEP;
 }
 
 enum filter_unmatched filter_request_unmatched(const struct filter_request *self) {
@@ -31,22 +32,23 @@ enum filter_unmatched filter_request_unmatched(const struct filter_request *self
 }
 
 bool filter_request_keeps_indexes(const struct filter_request *self) {
-    return is(self->indexes, "stored");
+    return text_equals(self->indexes, "stored");
 }
 
 static struct rt_bytes text_of(const struct filter_request *self, size_t dialect) {
     return dialect != FILTER_JMS || self->is_jms ? self->texts[dialect] : RT_BYTES(NULL, 0);
 }
 
-static void text_identify(size_t kind, struct rt_bytes text, struct rt_buf *identity) {
+static void identity_append_text(size_t kind, struct rt_bytes text, struct rt_buf *identity) {
     if (!text.size) return;
     rt_buf_print(identity, "%zu:%zu:", kind, text.size);
     rt_buf_append(identity, text);
 }
 
 void filter_request_identify(const struct filter_request *self, struct rt_buf *identity) {
-    for (size_t i = 0; i < FILTER_DIALECTS; i++) text_identify(i, text_of(self, i), identity);
-    if (self->is_jms) text_identify(FILTER_DIALECTS, self->connection, identity);
+    for (size_t i = 0; i < FILTER_DIALECTS; i++)
+        identity_append_text(i, text_of(self, i), identity);
+    if (self->is_jms) identity_append_text(FILTER_DIALECTS, self->connection, identity);
 }
 
 // FILTERS
@@ -71,7 +73,8 @@ void filter_fini(struct filter *self) {
     *self = (struct filter){0};
 }
 
-static bool is_local(const struct filter *self, const struct broker_entry_message *message) {
+static bool is_own_connection(const struct filter *self,
+                              const struct broker_entry_message *message) {
     struct rt_bytes sender = {0};
     return self->connection.size &&
            broker_property_find(message->properties, RT_BYTES_LITERAL("JMSConnectionID"),
@@ -86,7 +89,7 @@ static bool message_passes(struct filter *self, const struct broker_entry_messag
         if (expression && !filter_expression_matches(expression, message, producer, work))
             return false;
     }
-    return !is_local(self, message);
+    return !is_own_connection(self, message);
 }
 
 bool filter_apply(struct filter *self, const struct broker_entry_messages *messages,

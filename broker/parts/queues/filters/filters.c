@@ -29,7 +29,7 @@ static bool sweeper_removes(struct queue_sweeper_owner *owner, const struct mana
                                     entry, facts);
 }
 
-static struct filter_topic *topic_get(struct broker_topic *topic) {
+static struct filter_topic *topic_get_or_create(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_filters);
     if (part) return topic_of(part);
     struct filter_topic *self = RT_NEW(struct filter_topic);
@@ -41,7 +41,7 @@ static struct filter_topic *topic_get(struct broker_topic *topic) {
 static struct filter_subscription *subscription_new(struct broker_subscription *subscription) {
     struct filter_subscription *self = RT_NEW(struct filter_subscription);
     self->subscription = subscription;
-    self->topic = topic_get(subscription->topic);
+    self->topic = topic_get_or_create(subscription->topic);
     self->sweeping =
         (struct queue_sweeper_owner){.kind = &broker_part_filters, .removes = sweeper_removes};
     self->forgotten_last = subscription->inherited_last;
@@ -84,8 +84,8 @@ static void destroy(struct broker_part *part) {
 
 // THE FILTER OF A SUBSCRIPTION
 
-static struct filter_request request_of(const struct proto_ml_property *pairs, size_t count,
-                                        struct rt_buf *identity) {
+static struct filter_request request_parse(const struct proto_ml_property *pairs, size_t count,
+                                           struct rt_buf *identity) {
     struct filter_request request = {0};
     for (size_t i = 0; i < count; i++) filter_request_add(&request, pairs[i].key, pairs[i].value);
     request.connection = RT_BYTES(NULL, 0);
@@ -131,7 +131,7 @@ static void subscription_configure(struct broker_subscription *subscription) {
         broker_subscription_is_queue(subscription))
         return;
     const struct proto_ml_property *pairs = managed_cursor_properties(subscription->cursor, &count);
-    const struct filter_request request = request_of(pairs, count, &identity);
+    const struct filter_request request = request_parse(pairs, count, &identity);
     if (!has_filter(subscription, rt_buf_bytes(&identity)) ||
         (!subscription->is_filtered && filter_change_lingers(subscription)))
         filter_change(subscription, &request, rt_buf_bytes(&identity));
@@ -147,7 +147,7 @@ static void on_settings_change(struct broker_topic *topic) {
 bool broker_filters_agree(struct broker_subscription *subscription,
                           const struct proto_ml_property *pairs, size_t count) {
     struct rt_buf identity = {0};
-    const struct filter_request request = request_of(pairs, count, &identity);
+    const struct filter_request request = request_parse(pairs, count, &identity);
     if (identity.size && !subscription->cursor && !subscription->consumer_count &&
         has_filter(subscription, RT_BYTES(NULL, 0)))
         filter_change(subscription, &request, rt_buf_bytes(&identity));
@@ -172,22 +172,22 @@ static void on_dispatch_wake(struct broker_part *part) {
 
 // CONSUMERS
 
-static struct filter_request consumer_request_of(const struct proto_pulsar_property *pairs,
-                                                 size_t count) {
+static struct filter_request consumer_request_parse(const struct proto_pulsar_property *pairs,
+                                                    size_t count) {
     struct filter_request request = {0};
     for (size_t i = 0; i < count; i++) filter_request_add(&request, pairs[i].key, pairs[i].value);
     return request;
 }
 
 bool broker_filters_are_named(const struct proto_pulsar_property *pairs, size_t count) {
-    const struct filter_request request = consumer_request_of(pairs, count);
+    const struct filter_request request = consumer_request_parse(pairs, count);
     return request.texts[FILTER_TAGS].size || request.texts[FILTER_SQL].size ||
            request.texts[FILTER_JMS].size;
 }
 
 rt_err broker_filters_check_consumer(const struct proto_pulsar_property *pairs, size_t count,
                                      enum broker_subscription_type type, struct rt_why *why) {
-    const struct filter_request request = consumer_request_of(pairs, count);
+    const struct filter_request request = consumer_request_parse(pairs, count);
     struct filter filter;
     enum filter_unmatched unmatched = filter_request_unmatched(&request);
     if (unmatched == FILTER_UNMATCHED_WRONG)
@@ -204,8 +204,8 @@ rt_err broker_filters_check_consumer(const struct proto_pulsar_property *pairs, 
 }
 
 // Returns why a consumer with this filter is refused, or NULL.
-static const char *objection(const struct broker_subscription *subscription,
-                             enum broker_subscription_type type, struct rt_bytes identity) {
+static const char *refusal_reason(const struct broker_subscription *subscription,
+                                  enum broker_subscription_type type, struct rt_bytes identity) {
     const struct filter_subscription *self = filter_subscription_of(subscription);
     if (self && self->is_broken)
         return "The stored filter of the subscription is wrong: correct its properties";
@@ -224,7 +224,7 @@ static bool reject_consumer(const struct broker_subscription *subscription,
                             enum broker_subscription_type type, struct broker_refusal *refusal) {
     struct rt_buf identity = {0};
     (void)filter_consumer_request(consumer, type, &identity);
-    const char *why = objection(subscription, type, rt_buf_bytes(&identity));
+    const char *why = refusal_reason(subscription, type, rt_buf_bytes(&identity));
     rt_buf_fini(&identity);
     if (why) *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
     return why != NULL;
@@ -285,7 +285,7 @@ static void before_send(struct broker_part *, struct broker_consumer *consumer,
 // Entries that were kept for a group are offered once nothing else waits for redelivery.
 static void before_shared_read(struct broker_part *, struct broker_subscription *subscription) {
     if (subscription->is_filtered && !broker_ordinal_set_next(&subscription->again, 1))
-        filter_kept_feed(filter_subscription_of(subscription));
+        filter_kept_requeue(filter_subscription_of(subscription));
 }
 
 // REPORTING

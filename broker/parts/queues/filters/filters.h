@@ -37,8 +37,8 @@ enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consu
                                                    struct rt_arena *arena);
 // Called when a mapped acknowledgement was applied, or is held by its transaction. If the consumer
 // is done with its part of a batch, the rest is offered to all consumers.
-void broker_filters_acked(struct broker_subscription *subscription,
-                          struct proto_ml_position position);
+void broker_filters_on_ack(struct broker_subscription *subscription,
+                           struct proto_ml_position position);
 // A consumer seeks. The caller resets the subscription to the whole entry, and then calls this. The
 // messages of a batch in front of the target are acknowledged when the entry is read.
 void broker_filters_seek(struct broker_subscription *subscription,

@@ -55,7 +55,7 @@ static struct filter_group *group_new(struct filter_subscription *self,
     return group;
 }
 
-static bool client_is(const struct broker_consumer *consumer, const char *prefix) {
+static bool client_has_prefix(const struct broker_consumer *consumer, const char *prefix) {
     const char *client = consumer->party.client;
     return client && rt_bytes_starts_with(rt_bytes_of(client), rt_bytes_of(prefix));
 }
@@ -67,7 +67,8 @@ static enum filter_doubt padding_threshold(const struct broker_consumer *consume
                                            const struct filter_request *request) {
     if (!consumer->subscription->cursor) return FILTER_DOUBT_NEVER;
     if (filter_request_keeps_indexes(request)) return FILTER_DOUBT_NONE;
-    bool is_own = client_is(consumer, "Geminga") || client_is(consumer, "WebSocket");
+    bool is_own =
+        client_has_prefix(consumer, "Geminga") || client_has_prefix(consumer, "WebSocket");
     return is_own ? FILTER_DOUBT_LAYOUT : FILTER_DOUBT_NEVER;
 }
 
@@ -85,7 +86,8 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
     member->pads_from = padding_threshold(consumer, &request);
     // Apache's C++ client, which Python and Node.js use, keeps a separate `ack_set` for each
     // delivery.
-    member->may_sum = member->pads_from == FILTER_DOUBT_NEVER && !client_is(consumer, "Pulsar-CPP");
+    member->may_sum =
+        member->pads_from == FILTER_DOUBT_NEVER && !client_has_prefix(consumer, "Pulsar-CPP");
     member->keeps = divides && filter_request_unmatched(&request) != FILTER_UNMATCHED_DROP;
     rt_list_push_back(&group->members, &member->link);
     broker_note_add(&consumer->notes, &member->note, &broker_part_filters);
@@ -125,21 +127,22 @@ struct broker_consumer *filter_recipient_prefer(struct broker_consumer *a,
     return a->turn < b->turn ? a : b;
 }
 
-static struct broker_consumer *recipient_of(struct rt_list *node) {
+static struct broker_consumer *ready_consumer_of(struct rt_list *node) {
     struct broker_consumer *consumer = rt_container_of(node, struct filter_member, link)->consumer;
     return broker_consumer_block(consumer) == BROKER_GOES_ON ? consumer : NULL;
 }
 
 struct broker_consumer *filter_group_recipient(const struct filter_group *group) {
     struct broker_consumer *first = NULL;
-    rt_list_each (node, &group->members) first = filter_recipient_prefer(first, recipient_of(node));
+    rt_list_each (node, &group->members)
+        first = filter_recipient_prefer(first, ready_consumer_of(node));
     return first;
 }
 
 static uint64_t permits_of(const struct filter_group *group) {
     uint64_t permits = 0;
     rt_list_each (node, &group->members) {
-        const struct broker_consumer *consumer = recipient_of(node);
+        const struct broker_consumer *consumer = ready_consumer_of(node);
         if (consumer) permits += (uint64_t)consumer->permits;
         if (permits >= FEED_MAX) return FEED_MAX;
     }
@@ -177,7 +180,7 @@ static void kept_trim(struct filter_subscription *self) {
 
 // Removes and returns the next kept entry that is to be offered to the group, or 0 if there is
 // none.
-static uint64_t offer_pop(const struct filter_subscription *self, struct filter_group *group) {
+static uint64_t next_kept_pop(const struct filter_subscription *self, struct filter_group *group) {
     uint64_t waiting = queue_waiting_first(&group->waiting, self->subscription);
     uint64_t unseen = group->unseen ? broker_ordinal_set_next(&self->kept, group->unseen) : 0;
     group->unseen = unseen = unseen <= group->unseen_last ? unseen : 0;
@@ -187,13 +190,13 @@ static uint64_t offer_pop(const struct filter_subscription *self, struct filter_
     return ordinal;
 }
 
-void filter_kept_feed(struct filter_subscription *self) {
+void filter_kept_requeue(struct filter_subscription *self) {
     struct broker_subscription *subscription = self->subscription;
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     for (struct filter_group *group = self->groups; group; group = group->hh.next) {
         uint64_t room = filter_group_is_behind(group) ? permits_of(group) : 0;
         if (room && room < UNSEEN_MIN && group->unseen) room = UNSEEN_MIN;
-        for (uint64_t ordinal; room && (ordinal = offer_pop(self, group));) {
+        for (uint64_t ordinal; room && (ordinal = next_kept_pop(self, group));) {
             if (broker_acks_has(acks, ordinal)) {
                 (void)filter_kept_remove(self, ordinal);
                 continue;

@@ -29,7 +29,7 @@ void filter_kept_add(struct filter_subscription *self, uint64_t ordinal);
 // Returns whether the entry was kept.
 bool filter_kept_remove(struct filter_subscription *self, uint64_t ordinal);
 // Adds kept entries to `again`, for the groups that have permits.
-void filter_kept_feed(struct filter_subscription *self);
+void filter_kept_requeue(struct filter_subscription *self);
 
 struct filter_kept_counts {
     uint64_t waiting;    // for a consumer without permits

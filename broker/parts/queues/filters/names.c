@@ -75,12 +75,13 @@ size_t filter_names_bind(struct filter_names *self, const struct broker_entry_me
     return count;
 }
 
-static bool has(const struct filter_names *self, const struct filter_property *property) {
+static bool has_property(const struct filter_names *self, const struct filter_property *property) {
     return property && property->round == self->round;
 }
 
 static struct filter_value text_value(struct filter_names *self, const struct filter_name *name) {
-    return has(self, name->property) ? filter_text(name->property->value) : name->field->absent;
+    return has_property(self, name->property) ? filter_text(name->property->value)
+                                              : name->field->absent;
 }
 
 struct filter_name filter_name_of_property(struct filter_names *self, struct rt_bytes text,
@@ -127,14 +128,14 @@ bool filter_name_of_field(struct rt_bytes text, struct filter_name *name) {
 
 // JMS, as pulsar-jms encodes it
 
-static bool is(struct rt_bytes text, const char *word) {
+static bool text_equals(struct rt_bytes text, const char *word) {
     return rt_bytes_equal(text, rt_bytes_of(word));
 }
 
 // Reads what Java's Double.toString and Float.toString write.
 static struct filter_value real_parse(struct rt_bytes text, bool is_float) {
-    if (is(text, "Infinity")) return filter_real(HUGE_VAL);
-    if (is(text, "-Infinity")) return filter_real(-HUGE_VAL);
+    if (text_equals(text, "Infinity")) return filter_real(HUGE_VAL);
+    if (text_equals(text, "-Infinity")) return filter_real(-HUGE_VAL);
     struct filter_value number = filter_number_parse(text);
     bool rounds = is_float && number.type == FILTER_REAL && fabs(number.real) <= (double)FLT_MAX;
     return rounds ? filter_real((double)(float)number.real) : number;
@@ -146,30 +147,36 @@ static struct filter_value integer_parse(struct rt_bytes text, struct filter_val
 }
 
 static struct filter_value typed_value(struct filter_names *self, const struct filter_name *name) {
-    if (!has(self, name->property)) return FILTER_UNKNOWN;
+    if (!has_property(self, name->property)) return FILTER_UNKNOWN;
     struct rt_bytes text = name->property->value, type = name->type->value;
-    if (!has(self, name->type)) return filter_text(text);
-    if (is(type, "int") || is(type, "long") || is(type, "short") || is(type, "byte"))
+    if (!has_property(self, name->type)) return filter_text(text);
+    if (text_equals(type, "int") || text_equals(type, "long") || text_equals(type, "short") ||
+        text_equals(type, "byte"))
         return integer_parse(text, FILTER_UNKNOWN);
-    if (is(type, "double") || is(type, "float")) return real_parse(text, is(type, "float"));
-    return is(type, "boolean") ? filter_boolean(filter_is_word(text, "TRUE")) : filter_text(text);
+    if (text_equals(type, "double") || text_equals(type, "float"))
+        return real_parse(text, text_equals(type, "float"));
+    return text_equals(type, "boolean") ? filter_boolean(filter_is_word(text, "TRUE"))
+                                        : filter_text(text);
 }
 
 static struct filter_value integer_value(struct filter_names *self,
                                          const struct filter_name *name) {
     struct filter_value absent = name->field->absent;
-    return has(self, name->property) ? integer_parse(name->property->value, absent) : absent;
+    return has_property(self, name->property) ? integer_parse(name->property->value, absent)
+                                              : absent;
 }
 
 // The message stores JMSDeliveryMode as a number, but selectors see a text.
-static struct filter_value mode_value(struct filter_names *self, const struct filter_name *name) {
-    bool is_persistent = !has(self, name->property) || !is(name->property->value, "1");
+static struct filter_value delivery_mode_value(struct filter_names *self,
+                                               const struct filter_name *name) {
+    bool is_persistent =
+        !has_property(self, name->property) || !text_equals(name->property->value, "1");
     return filter_text(rt_bytes_of(is_persistent ? "PERSISTENT" : "NON_PERSISTENT"));
 }
 
 static struct filter_value decoded_value(struct filter_names *self,
                                          const struct filter_name *name) {
-    if (!has(self, name->property)) return FILTER_UNKNOWN;
+    if (!has_property(self, name->property)) return FILTER_UNKNOWN;
     if (self->decoded_round != self->round) {
         rt_buf_clear(&self->decoded);
         self->decoded_round = self->round;
@@ -182,7 +189,7 @@ static struct filter_value decoded_value(struct filter_names *self,
 static struct filter_value sequence_value(struct filter_names *self,
                                           const struct filter_name *name) {
     struct filter_value own = filter_integer((int64_t)self->message->sequence);
-    return has(self, name->property) ? integer_parse(name->property->value, own) : own;
+    return has_property(self, name->property) ? integer_parse(name->property->value, own) : own;
 }
 
 #define INTEGER(number) \
@@ -193,7 +200,7 @@ static struct filter_value sequence_value(struct filter_names *self,
 // The last row is for all other names.
 static const struct filter_field jms_fields[] = {
     {"JMSPriority", integer_value, "JMSPriority", INTEGER(4)},
-    {"JMSDeliveryMode", mode_value, "JMSDeliveryMode", NOTHING},
+    {"JMSDeliveryMode", delivery_mode_value, "JMSDeliveryMode", NOTHING},
     {"JMSExpiration", integer_value, "JMSExpiration", INTEGER(0)},
     {"JMSDeliveryTime", integer_value, "JMSDeliveryTime", NOTHING},
     {"JMSTimestamp", time_value, NULL, INTEGER(0)},

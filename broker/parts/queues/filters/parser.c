@@ -46,7 +46,7 @@ static bool is_at(const struct parser *self, const char *word) {
            filter_is_word(self->token.text, word);
 }
 
-static bool skips(struct parser *self, const char *word) {
+static bool skip_if_at(struct parser *self, const char *word) {
     if (!is_at(self, word)) return false;
     advance(self);
     return true;
@@ -167,11 +167,11 @@ static struct filter_node *primary_parse(struct parser *self) {
     enum filter_token_kind kind = self->token.kind;
     if (kind == FILTER_TOKEN_NUMBER) return number_parse(self, false);
     if (kind == FILTER_TOKEN_TEXT) return literal_new(self, filter_text(text_expect(self)));
-    if (skips(self, "TRUE")) return literal_new(self, filter_boolean(true));
-    if (skips(self, "FALSE")) return literal_new(self, filter_boolean(false));
-    if (skips(self, "(")) {
+    if (skip_if_at(self, "TRUE")) return literal_new(self, filter_boolean(true));
+    if (skip_if_at(self, "FALSE")) return literal_new(self, filter_boolean(false));
+    if (skip_if_at(self, "(")) {
         struct filter_node *node = nested_parse(self, or_parse, ANY);
-        if (!skips(self, ")")) fail(self, "a closing parenthesis is expected");
+        if (!skip_if_at(self, ")")) fail(self, "a closing parenthesis is expected");
         return node;
     }
     if (is_at(self, "XPATH") || is_at(self, "XQUERY"))
@@ -187,8 +187,8 @@ static struct filter_node *primary_parse(struct parser *self) {
 
 // Parses a value with an optional sign. `-x` becomes `0 - x`, and `+x` becomes `0 + x`.
 static struct filter_node *signed_parse(struct parser *self) {
-    bool is_negative = skips(self, "-");
-    if (!is_negative && !skips(self, "+")) return primary_parse(self);
+    bool is_negative = skip_if_at(self, "-");
+    if (!is_negative && !skip_if_at(self, "+")) return primary_parse(self);
     if (self->token.kind == FILTER_TOKEN_NUMBER) return number_parse(self, is_negative);
     struct filter_node *zero = literal_new(self, filter_integer(0));
     zero->next = nested_parse(self, signed_parse, NUMBER);
@@ -226,13 +226,13 @@ static struct filter_node *sum_parse(struct parser *self) {
 
 // Consumes a comparison operator and returns the orders for which it is true, or 0 if the next
 // token is none.
-static unsigned orders_parse(struct parser *self) {
-    if (skips(self, "=")) return FILTER_EQUAL;
-    if (skips(self, "<")) return FILTER_LESS;
-    if (skips(self, ">")) return FILTER_GREATER;
-    if (skips(self, "<=")) return FILTER_LESS | FILTER_EQUAL;
-    if (skips(self, ">=")) return FILTER_GREATER | FILTER_EQUAL;
-    return skips(self, "<>") || skips(self, "!=") ? FILTER_LESS | FILTER_GREATER : 0;
+static unsigned comparator_parse(struct parser *self) {
+    if (skip_if_at(self, "=")) return FILTER_EQUAL;
+    if (skip_if_at(self, "<")) return FILTER_LESS;
+    if (skip_if_at(self, ">")) return FILTER_GREATER;
+    if (skip_if_at(self, "<=")) return FILTER_LESS | FILTER_EQUAL;
+    if (skip_if_at(self, ">=")) return FILTER_GREATER | FILTER_EQUAL;
+    return skip_if_at(self, "<>") || skip_if_at(self, "!=") ? FILTER_LESS | FILTER_GREATER : 0;
 }
 
 static struct filter_node *comparison_parse(struct parser *self, struct filter_node *left,
@@ -249,7 +249,7 @@ static struct filter_node *between_parse(struct parser *self, struct filter_node
                                          size_t offset) {
     type_check(self, left, offset, NUMBER);
     left->next = typed_parse(self, sum_parse, NUMBER);
-    if (!skips(self, "AND")) fail(self, "the AND of BETWEEN is expected");
+    if (!skip_if_at(self, "AND")) fail(self, "the AND of BETWEEN is expected");
     left->next->next = typed_parse(self, sum_parse, NUMBER);
     return node_new(self, FILTER_NODE_BETWEEN, left);
 }
@@ -257,18 +257,18 @@ static struct filter_node *between_parse(struct parser *self, struct filter_node
 static struct filter_node *in_parse(struct parser *self, struct filter_node *left, size_t offset) {
     struct rt_buf texts = {0};
     struct filter_node *last = left;
-    if (!skips(self, "(")) fail(self, "an opening parenthesis is expected");
+    if (!skip_if_at(self, "(")) fail(self, "an opening parenthesis is expected");
     bool has_numbers = self->token.kind == FILTER_TOKEN_NUMBER || is_at(self, "-");
     type_check(self, left, offset, has_numbers ? NUMBER : TEXT);
     do {
         if (has_numbers) {
-            last = last->next = number_parse(self, skips(self, "-"));
+            last = last->next = number_parse(self, skip_if_at(self, "-"));
         } else {
             struct rt_bytes text = text_expect(self);
             rt_buf_append(&texts, RT_BYTES(&text, sizeof(text)));
         }
-    } while (skips(self, ","));
-    if (!skips(self, ")")) fail(self, "a comma or a closing parenthesis is expected");
+    } while (skip_if_at(self, ","));
+    if (!skip_if_at(self, ")")) fail(self, "a comma or a closing parenthesis is expected");
     return has_numbers ? node_new(self, FILTER_NODE_IN_NUMBERS, left)
                        : texts_new(self, left, &texts);
 }
@@ -278,7 +278,7 @@ static struct filter_node *like_parse(struct parser *self, struct filter_node *l
     struct filter_node *node = node_new(self, FILTER_NODE_LIKE, left);
     type_check(self, left, offset, TEXT);
     struct rt_bytes pattern = text_expect(self), escape = {0};
-    if (skips(self, "ESCAPE")) {
+    if (skip_if_at(self, "ESCAPE")) {
         offset = self->token.offset;
         escape = text_expect(self);
         if (!escape.size || rt_utf8_decode(escape, NULL) != escape.size)
@@ -292,14 +292,14 @@ static struct filter_node *like_parse(struct parser *self, struct filter_node *l
 // follows.
 static struct filter_node *negatable_parse(struct parser *self, struct filter_node *left,
                                            size_t offset) {
-    if (skips(self, "BETWEEN")) return between_parse(self, left, offset);
-    if (skips(self, "IN")) return in_parse(self, left, offset);
-    if (skips(self, "LIKE")) return like_parse(self, left, offset);
+    if (skip_if_at(self, "BETWEEN")) return between_parse(self, left, offset);
+    if (skip_if_at(self, "IN")) return in_parse(self, left, offset);
+    if (skip_if_at(self, "LIKE")) return like_parse(self, left, offset);
     if (self->is_jms) return NULL;
-    enum filter_node_kind kind = skips(self, "CONTAINS")     ? FILTER_NODE_CONTAINS
-                                 : skips(self, "STARTSWITH") ? FILTER_NODE_STARTS_WITH
-                                 : skips(self, "ENDSWITH")   ? FILTER_NODE_ENDS_WITH
-                                                             : FILTER_NODE_LITERAL;
+    enum filter_node_kind kind = skip_if_at(self, "CONTAINS")     ? FILTER_NODE_CONTAINS
+                                 : skip_if_at(self, "STARTSWITH") ? FILTER_NODE_STARTS_WITH
+                                 : skip_if_at(self, "ENDSWITH")   ? FILTER_NODE_ENDS_WITH
+                                                                  : FILTER_NODE_LITERAL;
     if (kind == FILTER_NODE_LITERAL) return NULL;
     type_check(self, left, offset, TEXT);
     struct filter_node *node = node_new(self, kind, left);
@@ -310,10 +310,10 @@ static struct filter_node *negatable_parse(struct parser *self, struct filter_no
 static struct filter_node *predicate_parse(struct parser *self) {
     size_t offset = self->token.offset;
     struct filter_node *left = sum_parse(self), *node = NULL;
-    unsigned orders = orders_parse(self);
+    unsigned orders = comparator_parse(self);
     if (orders) return comparison_parse(self, left, offset, orders);
-    bool has_is = skips(self, "IS"), is_negated = skips(self, "NOT");
-    if (has_is && !skips(self, "NULL")) fail(self, "NULL is expected");
+    bool has_is = skip_if_at(self, "IS"), is_negated = skip_if_at(self, "NOT");
+    if (has_is && !skip_if_at(self, "NULL")) fail(self, "NULL is expected");
     node = has_is ? node_new(self, FILTER_NODE_IS_NULL, left) : negatable_parse(self, left, offset);
     if (!node && is_negated) fail(self, "BETWEEN, IN or LIKE is expected");
     if (!node) return left;
@@ -323,7 +323,7 @@ static struct filter_node *predicate_parse(struct parser *self) {
 // LOGIC
 
 static struct filter_node *not_parse(struct parser *self) {
-    if (!skips(self, "NOT")) return predicate_parse(self);
+    if (!skip_if_at(self, "NOT")) return predicate_parse(self);
     return node_new(self, FILTER_NODE_NOT, nested_parse(self, not_parse, CONDITION));
 }
 
@@ -333,7 +333,7 @@ static struct filter_node *chain_parse(struct parser *self, const char *word,
     struct filter_node *first = rule(self);
     if (!is_at(self, word)) return first;
     type_check(self, first, offset, CONDITION);
-    for (struct filter_node *last = first; skips(self, word); last = last->next)
+    for (struct filter_node *last = first; skip_if_at(self, word); last = last->next)
         last->next = typed_parse(self, rule, CONDITION);
     return node_new(self, kind, first);
 }

@@ -5,7 +5,8 @@
 #include "broker/parts/queues/filters/groups.h"
 #include "broker/topic/events.h"
 
-static void rejection_note(struct filter_subscription *self, uint32_t messages, uint64_t ordinal) {
+static void rejection_record(struct filter_subscription *self, uint32_t messages,
+                             uint64_t ordinal) {
     self->counts.rejected += messages;
     (void)filter_kept_remove(self, ordinal);
     BROKER_HAPPENED(self->subscription->topic, BROKER_EVENT_FILTERED, ordinal, ordinal,
@@ -14,7 +15,7 @@ static void rejection_note(struct filter_subscription *self, uint32_t messages, 
 
 static enum broker_dispatch_decision entry_drop(struct filter_subscription *self,
                                                 const struct filter_view *view, uint64_t ordinal) {
-    rejection_note(self, filter_mask_size(view->unacked, view->count), ordinal);
+    rejection_record(self, filter_mask_size(view->unacked, view->count), ordinal);
     return BROKER_DISPATCH_SKIP;
 }
 
@@ -23,10 +24,10 @@ bool filter_entry_is_rejected(struct filter_subscription *self, const struct man
     const struct broker_delivery delivery = {.entry = entry, .facts = facts};
     if (!facts->is_batch) {
         if (filter_single_passes(self, &delivery)) return false;
-        rejection_note(self, 1, entry->ordinal);
+        rejection_record(self, 1, entry->ordinal);
         return true;
     }
-    const struct filter_view view = filter_view_of(self, &delivery);
+    const struct filter_view view = filter_view_build(self, &delivery);
     if (filter_mask_size(view.open, view.count)) return false;
     (void)entry_drop(self, &view, entry->ordinal);
     return true;
@@ -62,8 +63,8 @@ static enum interest interest_of(struct filter_subscription *self, struct filter
 
 // Returns whether the entry must wait behind the entries that are kept for the group. A new entry
 // must, and so must an entry of a lower priority, which may have been read for another group.
-static bool has_to_queue(const struct filter_subscription *self, const struct filter_group *group,
-                         uint64_t ordinal) {
+static bool must_wait_in_group(const struct filter_subscription *self,
+                               const struct filter_group *group, uint64_t ordinal) {
     if (!filter_group_is_behind(group)) return false;
     return self->subscription->reads == BROKER_READS_NEW ||
            queue_waiting_outranks(&group->waiting, self->subscription, ordinal);
@@ -79,7 +80,7 @@ static struct broker_consumer *recipient_find(struct filter_subscription *self,
         enum interest interest = interest_of(self, group, view);
         *is_of_interest |= interest != NO_INTEREST;
         group->is_owed = interest == INTEREST;
-        if (group->is_owed && !has_to_queue(self, group, ordinal))
+        if (group->is_owed && !must_wait_in_group(self, group, ordinal))
             first = filter_recipient_prefer(first, filter_group_recipient(group));
     }
     return first;
@@ -107,14 +108,14 @@ enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *se
     uint64_t ordinal = delivery->entry->ordinal;
     struct filter_group *group = *consumer ? filter_member_of(*consumer)->group : self->groups;
     if (!group || filter_has_to_yield(self, delivery->entry)) return BROKER_DISPATCH_WAIT;
-    const struct filter_view view = filter_view_of(self, delivery);
+    const struct filter_view view = filter_view_build(self, delivery);
     if (filter_seek_apply(self, group, &view, ordinal)) {
         filter_topic_wake_later(self->topic);
         return BROKER_DISPATCH_WAIT;
     }
     if (!filter_mask_size(view.open, view.count)) return entry_drop(self, &view, ordinal);
     bool is_taken =
-        interest_of(self, group, &view) == INTEREST && !has_to_queue(self, group, ordinal);
+        interest_of(self, group, &view) == INTEREST && !must_wait_in_group(self, group, ordinal);
     if (!is_taken && !filter_groups_judge(self, view.opened)) return BROKER_DISPATCH_WAIT;
     bool was_kept = filter_kept_remove(self, ordinal), is_of_interest = false;
     if (is_taken) return BROKER_DISPATCH_SEND;

@@ -162,16 +162,16 @@ bool filter_single_passes(struct filter_subscription *self,
     return opened->messages.form != BROKER_ENTRY_SINGLE || *mask;
 }
 
-static void left_copy(uint64_t *mask, const struct filter_view *view,
-                      const struct broker_batch_acks *left) {
+static void remaining_mask_copy(uint64_t *mask, const struct filter_view *view,
+                                const struct broker_batch_acks *left) {
     if (left && view->opened->messages.form == BROKER_ENTRY_BATCH)
         filter_mask_copy(mask, view->count, left->words, left->word_count);
     else
         filter_mask_fill(mask, view->count);
 }
 
-struct filter_view filter_view_of(struct filter_subscription *self,
-                                  const struct broker_delivery *delivery) {
+struct filter_view filter_view_build(struct filter_subscription *self,
+                                     const struct broker_delivery *delivery) {
     struct filter_workbench *workbench = workbench_of(self->topic);
     struct filter_view view = {.opened = entry_open(workbench, delivery)};
     uint64_t ordinal = delivery->entry->ordinal;
@@ -190,8 +190,9 @@ struct filter_view filter_view_of(struct filter_subscription *self,
     view.other = view.layout + words;
     view.wanted = filter_judge_mask(self->topic, &self->own, view.opened);
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
-    left_copy(view.unacked, &view, ordinal ? broker_acks_batch(acks, ordinal) : delivery->batch);
-    left_copy(view.ready, &view, delivery->batch);
+    remaining_mask_copy(view.unacked, &view,
+                        ordinal ? broker_acks_batch(acks, ordinal) : delivery->batch);
+    remaining_mask_copy(view.ready, &view, delivery->batch);
     filter_mask_and(view.open, view.wanted, view.unacked, view.count);
     filter_mask_and(view.ready, view.ready, view.open, view.count);
     return view;

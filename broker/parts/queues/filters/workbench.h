@@ -27,8 +27,8 @@ struct filter_view {
 };
 
 // `delivery->batch` has the messages that no transaction holds, or NULL.
-struct filter_view filter_view_of(struct filter_subscription *self,
-                                  const struct broker_delivery *delivery);
+struct filter_view filter_view_build(struct filter_subscription *self,
+                                     const struct broker_delivery *delivery);
 // Whether an entry that is no batch passes the subscription's filter. It needs no view.
 bool filter_single_passes(struct filter_subscription *self, const struct broker_delivery *delivery);
 // Returns the mask of the messages that pass a filter of the subscription.

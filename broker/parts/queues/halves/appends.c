@@ -20,7 +20,7 @@ static void subscriptions_ack(const struct broker_halves *self, uint64_t ordinal
         (void)broker_subscription_ack(subscription, ordinal, NULL, 0);
 }
 
-void staging_settle(struct broker_halves *self, struct half_settled settled) {
+void staging_ack_settled(struct broker_halves *self, struct half_settled settled) {
     for (unsigned i = 0; i < settled.count; i++) {
         (void)managed_cursor_ack(self->cursor, settled.ordinals[i]);
         subscriptions_ack(self, settled.ordinals[i]);
@@ -49,7 +49,7 @@ struct half_append *staging_append_begin(struct broker_halves *self,
     *append = *wanted;
     append->staging = self;
     rt_list_push_back(&self->appends, &append->link);
-    half_table_begin(&self->table, &append->record, append->is_copy);
+    half_table_begin_append(&self->table, &append->record, append->is_copy);
     self->copies += append->is_copy;
     return append;
 }
@@ -80,7 +80,8 @@ static void record_apply(struct broker_halves *self, const struct half_append *a
                          uint64_t ordinal) {
     const struct half_record *record = &append->record;
     if (ordinal) record_report(self, append, ordinal);
-    staging_settle(self, half_table_end(&self->table, record, append->is_copy, ordinal));
+    staging_ack_settled(self,
+                        half_table_end_append(&self->table, record, append->is_copy, ordinal));
     if (!ordinal) return;
     if (record->kind != HALF_RECORD_CHECK) subscriptions_ack(self, ordinal);
     if (record->kind == HALF_RECORD_LETTER)

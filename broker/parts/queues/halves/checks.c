@@ -34,12 +34,12 @@ struct half_copying {
     struct pick picks[PICKS_MAX];
 };
 
-static struct broker_subscription *checks_of(const struct broker_halves *self) {
+static struct broker_subscription *check_subscription(const struct broker_halves *self) {
     return broker_topic_subscription(self->part.topic, RT_BYTES_LITERAL(BROKER_HALF_CHECKS));
 }
 
-unsigned staging_checkers(const struct broker_halves *self) {
-    const struct broker_subscription *checks = checks_of(self);
+unsigned staging_checker_count(const struct broker_halves *self) {
+    const struct broker_subscription *checks = check_subscription(self);
     return checks ? checks->consumer_count : 0;
 }
 
@@ -49,7 +49,7 @@ static uint64_t prepared_ms(const struct half_item *item) {
 
 // Returns when the message is to be parked. Adds a second, since the time of the prepare is known
 // in whole seconds only.
-static uint64_t parking_ms(const struct broker_halves *self, const struct half_item *item) {
+static uint64_t park_deadline_ms(const struct broker_halves *self, const struct half_item *item) {
     return prepared_ms(item) + 1000 + self->settings.age_max_ms;
 }
 
@@ -67,8 +67,8 @@ static rt_err copy_append(struct broker_halves *self, const struct broker_entry_
 
 // Parks a message. The dead letter is appended first, so that a crash in between cannot leave the
 // message without one.
-static rt_err park(struct broker_halves *self, const struct broker_entry_facts *facts,
-                   const struct half_record *record, bool has_letter) {
+static rt_err message_park(struct broker_halves *self, const struct broker_entry_facts *facts,
+                           const struct half_record *record, bool has_letter) {
     const struct half_record letter = {
         .kind = HALF_RECORD_LETTER, .key = record->key, .at_ms = record->at_ms};
     rt_err err = has_letter ? RT_OK : copy_append(self, facts, &letter, HALF_REASON_UNDECIDED);
@@ -103,7 +103,7 @@ static void message_copy(struct broker_halves *self, const struct managed_entry 
         record.due_ms = now_ms + self->settings.check_interval_ms;
     }
     if (kind == HALF_RECORD_PARKED)
-        RT_IGNORE(park(self, &facts, &record, item->has_letter));
+        RT_IGNORE(message_park(self, &facts, &record, item->has_letter));
     else
         RT_IGNORE(copy_append(self, &facts, &record, NULL));
 }
@@ -116,8 +116,8 @@ static void unreadable_postpone(struct broker_halves *self, const struct pick *p
         rt_log_warn("broker", "a half message could not be read topic=%s err=%s",
                     self->part.topic->full, rt_err_name(err));
     if (item && item->line == HALF_LINE_CHECKS)
-        half_items_line_up(&self->table.items, item, HALF_LINE_CHECKS,
-                           item->rank + self->settings.check_interval_ms);
+        half_items_set_queue(&self->table.items, item, HALF_LINE_CHECKS,
+                             item->rank + self->settings.check_interval_ms);
 }
 
 static void on_read(struct managed_read *read, rt_err err) {
@@ -157,8 +157,8 @@ static void picks_read(struct broker_halves *self, struct half_copying *copying)
 // PICKING
 
 // Returns how many more checks the checkers may get now.
-static uint64_t room_for_checks(const struct broker_halves *self) {
-    const struct broker_subscription *checks = checks_of(self);
+static uint64_t check_capacity_left(const struct broker_halves *self) {
+    const struct broker_subscription *checks = check_subscription(self);
     if (!checks || !checks->consumer_count) return 0;
     uint64_t backlog = broker_subscription_backlog(checks) + self->copies;
     return backlog < BACKLOG_MAX ? BACKLOG_MAX - backlog : 0;
@@ -169,21 +169,21 @@ static uint64_t room_for_checks(const struct broker_halves *self) {
 static void due_pick(struct broker_halves *self, struct half_item *item, uint64_t *room,
                      struct half_copying *copying) {
     struct half_items *items = &self->table.items;
-    const struct broker_subscription *checks = checks_of(self);
+    const struct broker_subscription *checks = check_subscription(self);
     uint64_t now_ms = staging_now_ms(self);
     bool has_checker = checks && checks->consumer_count;
     bool is_unanswered = has_checker && item->checks &&
                          !broker_acks_has(broker_subscription_acks(checks), item->message);
-    bool is_old = now_ms >= parking_ms(self, item);
+    bool is_old = now_ms >= park_deadline_ms(self, item);
     if (!is_old && is_unanswered && item->intervals + 1 < INTERVALS_MAX) {
         item->intervals++;
-        return half_items_line_up(items, item, HALF_LINE_CHECKS,
-                                  now_ms + self->settings.check_interval_ms);
+        return half_items_set_queue(items, item, HALF_LINE_CHECKS,
+                                    now_ms + self->settings.check_interval_ms);
     }
     bool parks = is_old || (has_checker && item->checks >= self->settings.checks_max);
     if (!parks && !is_unanswered && !*room)
-        return half_items_line_up(items, item, HALF_LINE_UNASKED, prepared_ms(item));
-    half_items_line_up(items, item, HALF_LINE_CHECKS, now_ms + RECHECK_MS);
+        return half_items_set_queue(items, item, HALF_LINE_UNASKED, prepared_ms(item));
+    half_items_set_queue(items, item, HALF_LINE_CHECKS, now_ms + RECHECK_MS);
     if (item->stores_verdict || item->stores_copy) return;
     if (!parks && !is_unanswered) --*room;
     copying->picks[copying->count++] =
@@ -192,10 +192,10 @@ static void due_pick(struct broker_halves *self, struct half_item *item, uint64_
 
 static void checks_pick(struct broker_halves *self, struct half_copying *copying) {
     struct half_items *items = &self->table.items;
-    uint64_t now_ms = staging_now_ms(self), room = room_for_checks(self);
+    uint64_t now_ms = staging_now_ms(self), room = check_capacity_left(self);
     for (unsigned i = 0; i < ITEMS_AT_ONCE && copying->count < PICKS_MAX; i++) {
         struct half_item *item = half_items_first(items, HALF_LINE_UNASKED);
-        if (item && !room && now_ms < parking_ms(self, item)) item = NULL;
+        if (item && !room && now_ms < park_deadline_ms(self, item)) item = NULL;
         if (!item) {
             item = half_items_first(items, HALF_LINE_CHECKS);
             if (!item || item->rank > now_ms) return;
@@ -204,7 +204,7 @@ static void checks_pick(struct broker_halves *self, struct half_copying *copying
     }
 }
 
-static void carried_pick(struct broker_halves *self, struct half_copying *copying) {
+static void carry_forward_pick(struct broker_halves *self, struct half_copying *copying) {
     const struct broker_acks *acks = managed_cursor_acks(self->cursor);
     while (self->carry_last && copying->count < PICKS_MAX) {
         uint64_t ordinal = broker_acks_next_open(acks, self->carry_next);
@@ -246,7 +246,7 @@ static void outcomes_forget(struct broker_halves *self) {
         if (!half_table_forget(&self->table, forgets ? now_ms - remember_ms : 0, OUTCOMES_MAX,
                                &settled))
             return;
-        staging_settle(self, settled);
+        staging_ack_settled(self, settled);
     }
 }
 
@@ -258,16 +258,16 @@ static void timer_fire(struct rt_timer *timer) {
         struct half_copying *copying = RT_NEW(struct half_copying);
         copying->staging = self;
         checks_pick(self, copying);
-        if (!copying->count) carried_pick(self, copying);
+        if (!copying->count) carry_forward_pick(self, copying);
         if (copying->count)
             picks_read(self, copying);
         else
             rt_free(copying);
     }
-    staging_checks_plan(self);
+    staging_checks_schedule(self);
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b) {
+static uint64_t min_ms(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
@@ -275,26 +275,26 @@ static uint64_t next_pick_ms(const struct broker_halves *self, uint64_t now_ms) 
     const struct half_item *due = half_items_first(&self->table.items, HALF_LINE_CHECKS);
     const struct half_item *unasked = half_items_first(&self->table.items, HALF_LINE_UNASKED);
     uint64_t next_ms = due ? due->rank : UINT64_MAX;
-    if (self->carry_last || (unasked && room_for_checks(self))) return now_ms;
+    if (self->carry_last || (unasked && check_capacity_left(self))) return now_ms;
     if (!unasked) return next_ms;
     // Polls, because no event reports that a checker has acknowledged its backlog.
-    if (staging_checkers(self)) next_ms = earlier(next_ms, now_ms + RECHECK_MS);
-    return earlier(next_ms, parking_ms(self, unasked));
+    if (staging_checker_count(self)) next_ms = min_ms(next_ms, now_ms + RECHECK_MS);
+    return min_ms(next_ms, park_deadline_ms(self, unasked));
 }
 
 // Sets the timer for the next due work. It fires at least once a minute, since the wall clock may
 // be changed.
-void staging_checks_plan(struct broker_halves *self) {
+void staging_checks_schedule(struct broker_halves *self) {
     const struct half_items *items = &self->table.items;
     const struct half_item *outcome = half_items_first(items, HALF_LINE_OUTCOMES);
     uint64_t now_ms = staging_now_ms(self), next_ms = now_ms + RESEND_MS;
     if (!items->count) return rt_timer_cancel(&self->timer);
-    if (may_pick(self)) next_ms = earlier(next_ms, next_pick_ms(self, now_ms));
+    if (may_pick(self)) next_ms = min_ms(next_ms, next_pick_ms(self, now_ms));
     if (outcome && !outcome->stores_message && !outcome->stores_verdict) {
         uint64_t forget_ms = outcome->rank + self->settings.remember_ms + 1;
         if (forget_ms < resend_end_ms(self)) forget_ms = resend_end_ms(self);
         if (half_items_line_length(items, HALF_LINE_OUTCOMES) > OUTCOMES_MAX) forget_ms = now_ms;
-        next_ms = earlier(next_ms, forget_ms);
+        next_ms = min_ms(next_ms, forget_ms);
     }
     rt_timer_after(&self->timer, next_ms > now_ms ? (next_ms - now_ms) * RT_NS_PER_MS : 0);
 }

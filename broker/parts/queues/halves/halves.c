@@ -75,7 +75,7 @@ static void on_settings_change(struct broker_topic *topic) {
 
 // LOADING AND CLOSING
 
-static void flush_run(struct rt_flush *flush) {
+static void on_flush(struct rt_flush *flush) {
     struct broker_halves *self = rt_container_of(flush, struct broker_halves, flush);
     struct broker_topic *topic = self->part.topic;
     if (self->is_broken) {
@@ -91,11 +91,11 @@ static void flush_run(struct rt_flush *flush) {
         staging_verdicts_resume(self);
         broker_topic_resume(topic);
     }
-    staging_moves_run(self);
-    staging_checks_plan(self);
+    staging_moves_start(self);
+    staging_checks_schedule(self);
 }
 
-static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+static void gaps_report(struct broker_gap_source *source, struct broker_gap_report *report) {
     const struct broker_halves *self = rt_container_of(source, struct broker_halves, gaps);
     const struct broker_topic *topic = self->part.topic;
     const struct broker_gap gap = {BROKER_GAP_HALF_MESSAGE, broker_name_namespace(&topic->name),
@@ -113,14 +113,14 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     self->log_limit.burst = LOG_LINES_PER_S;
     rt_list_init(&self->appends);
     rt_list_init(&self->verdicts);
-    rt_flush_init(&self->flush, flush_run, "broker.halves");
-    self->gaps.tell = gaps_tell;
+    rt_flush_init(&self->flush, on_flush, "broker.halves");
+    self->gaps.tell = gaps_report;
     rt_list_push_back(&topic->topics->gap_sources, &self->gaps.link);
     staging_moves_init(self);
     staging_checks_init(self);
     settings_read(self);
     managed_ledger_date_new_ledgers(topic->log);
-    queue_staging_enlist(topic);
+    queue_staging_register(topic);
     staging_load(self);
 }
 
@@ -298,9 +298,9 @@ const struct broker_part_kind broker_part_halves = {
     .on_periodic_check = on_periodic_check,
     .limit_trim = limit_trim,
     .save_before_truncate = save_before_truncate,
-    .check_publish = staging_publish,
-    .before_append = staging_stamps,
-    .on_append_done = staging_stored,
+    .check_publish = staging_check_publish,
+    .before_append = staging_before_append,
+    .on_append_done = staging_on_append_done,
     .get_blocked_reason = get_blocked_reason,
     .add_stats = add_stats,
 };

@@ -113,7 +113,7 @@ struct half_item *half_items_add(struct half_items *items, struct half_key key) 
 
 void half_items_remove(struct half_items *items, struct half_item *item) {
     uint32_t number = item->number;
-    half_items_line_up(items, item, HALF_LINE_NONE, 0);
+    half_items_set_queue(items, item, HALF_LINE_NONE, 0);
     index_remove(items, item->key);
     *item = (struct half_item){.place = items->first_free};
     items->first_free = number;
@@ -126,13 +126,13 @@ static bool ranks_lower(const void *a, const void *b, const void *items) {
     return item_at(items, *(const uint32_t *)a)->rank < item_at(items, *(const uint32_t *)b)->rank;
 }
 
-static void place_note(const void *number, size_t at, const void *items) {
+static void heap_index_record(const void *number, size_t at, const void *items) {
     item_at(items, *(const uint32_t *)number)->place = (uint32_t)at;
 }
 
-static void heap_settle(const struct half_items *items, struct half_heap *heap, size_t place,
-                        uint32_t number) {
-    const struct rt_pqueue_order order = {sizeof(number), ranks_lower, place_note, items};
+static void heap_sift(const struct half_items *items, struct half_heap *heap, size_t place,
+                      uint32_t number) {
+    const struct rt_pqueue_order order = {sizeof(number), ranks_lower, heap_index_record, items};
     rt_pqueue_settle(order, heap->numbers, heap->count, place, &number);
 }
 
@@ -143,13 +143,13 @@ static void heap_resize(struct half_heap *heap, size_t capacity) {
 
 static void heap_remove(const struct half_items *items, struct half_heap *heap,
                         const struct half_item *item) {
-    heap_settle(items, heap, item->place, heap->numbers[--heap->count]);
+    heap_sift(items, heap, item->place, heap->numbers[--heap->count]);
     if (heap->capacity > HEAP_MIN && heap->count < heap->capacity / 4)
         heap_resize(heap, heap->capacity / 2);
 }
 
-void half_items_line_up(struct half_items *items, struct half_item *item, enum half_line line,
-                        uint64_t rank) {
+void half_items_set_queue(struct half_items *items, struct half_item *item, enum half_line line,
+                          uint64_t rank) {
     struct half_heap *heap = &items->lines[line];
     if (item->line) heap_remove(items, &items->lines[item->line], item);
     item->line = line & 7;
@@ -157,7 +157,7 @@ void half_items_line_up(struct half_items *items, struct half_item *item, enum h
     if (line == HALF_LINE_NONE) return;
     if (heap->count == heap->capacity)
         heap_resize(heap, heap->capacity ? 2 * heap->capacity : HEAP_MIN);
-    heap_settle(items, heap, heap->count++, item->number);
+    heap_sift(items, heap, heap->count++, item->number);
 }
 
 struct half_item *half_items_first(const struct half_items *items, enum half_line line) {

@@ -66,8 +66,8 @@ struct half_item *half_items_add(struct half_items *items, struct half_key key);
 void half_items_remove(struct half_items *items, struct half_item *item);
 
 // Moves the item to a line, or to another place in its line.
-void half_items_line_up(struct half_items *items, struct half_item *item, enum half_line line,
-                        uint64_t rank);
+void half_items_set_queue(struct half_items *items, struct half_item *item, enum half_line line,
+                          uint64_t rank);
 struct half_item *half_items_first(const struct half_items *items, enum half_line line);
 static inline size_t half_items_line_length(const struct half_items *items, enum half_line line) {
     return items->lines[line].count;

@@ -152,15 +152,16 @@ static bool early_commit_replace(struct broker_halves *self, const struct half_m
     return !err;
 }
 
-static void commit_moved(struct queue_mover_owner *owner, struct queue_move *core, rt_err err,
-                         const struct client_id *id) {
+static void on_commit_moved(struct queue_mover_owner *owner, struct queue_move *core, rt_err err,
+                            const struct client_id *id) {
     struct half_route *route = route_of(owner);
     struct broker_halves *self = route->staging;
     struct half_move *move = move_of(core);
     move_report(route, core, err, id);
     self->counts.delivered += !err;
     if (self->is_serving && !early_commit_replace(self, move))
-        staging_settle(self, half_table_moved(&self->table, move->item, staging_now_ms(self)));
+        staging_ack_settled(self,
+                            half_table_mark_moved(&self->table, move->item, staging_now_ms(self)));
     move_free(route, move);
     self->is_resume_due = true;
     staging_changed(self);
@@ -189,7 +190,7 @@ static void commits_open(struct broker_halves *self) {
 
 // Starts the moves of committed messages. A new hashing scheme takes effect when the moves with the
 // former one have ended.
-static void commits_run(struct broker_halves *self) {
+static void commit_moves_start(struct broker_halves *self) {
     struct half_route *route = &self->commits;
     struct half_items *items = &self->table.items;
     struct half_item *item = NULL;
@@ -200,7 +201,7 @@ static void commits_run(struct broker_halves *self) {
     while (route->count < MOVES_MAX && (item = half_items_first(items, HALF_LINE_MOVES))) {
         if (!route->mover) commits_open(self);
         move_add(route, item, item->message, item->rank);
-        half_items_line_up(items, item, HALF_LINE_NONE, 0);
+        half_items_set_queue(items, item, HALF_LINE_NONE, 0);
     }
 }
 
@@ -225,13 +226,13 @@ static bool letter_prepare(struct queue_mover_owner *owner, struct queue_move *m
     return true;
 }
 
-static void letter_moved(struct queue_mover_owner *owner, struct queue_move *move, rt_err err,
-                         const struct client_id *id) {
+static void on_letter_moved(struct queue_mover_owner *owner, struct queue_move *move, rt_err err,
+                            const struct client_id *id) {
     struct half_route *route = route_of(owner);
     struct broker_halves *self = route->staging;
     move_report(route, move, err, id);
     self->counts.letters += !err;
-    staging_settle(self, (struct half_settled){{move->ordinal}, 1});
+    staging_ack_settled(self, (struct half_settled){{move->ordinal}, 1});
     move_free(route, move_of(move));
     staging_changed(self);
 }
@@ -248,7 +249,7 @@ static void letters_open(struct broker_halves *self) {
     rt_buf_fini(&target);
 }
 
-static void letters_run(struct broker_halves *self) {
+static void letter_moves_start(struct broker_halves *self) {
     struct half_route *route = &self->letters;
     uint64_t ordinal = 0;
     while (route->count < MOVES_MAX &&
@@ -262,18 +263,18 @@ static void letters_run(struct broker_halves *self) {
 // BOTH
 
 void staging_moves_init(struct broker_halves *self) {
-    self->commits = (struct half_route){.staging = self,
-                                        .owner = {commit_prepare, commit_moved, commits_reroute}};
+    self->commits = (struct half_route){
+        .staging = self, .owner = {commit_prepare, on_commit_moved, commits_reroute}};
     self->letters = (struct half_route){
-        .staging = self, .owner = {.prepare = letter_prepare, .moved = letter_moved}};
+        .staging = self, .owner = {.prepare = letter_prepare, .moved = on_letter_moved}};
     rt_list_init(&self->commits.moves);
     rt_list_init(&self->letters.moves);
 }
 
-void staging_moves_run(struct broker_halves *self) {
+void staging_moves_start(struct broker_halves *self) {
     if (self->is_routing_due && !has_unsettled_move(self)) routing_store(self);
-    commits_run(self);
-    letters_run(self);
+    commit_moves_start(self);
+    letter_moves_start(self);
 }
 
 void staging_moves_close(struct broker_halves *self) {

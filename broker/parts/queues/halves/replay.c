@@ -50,7 +50,7 @@ static void entry_apply(struct broker_halves *self, const struct managed_entry *
         else if (record.kind == HALF_RECORD_LETTER)
             (void)broker_ordinal_set_add(&self->waiting_letters, entry->ordinal);
     }
-    staging_settle(self, settled);
+    staging_ack_settled(self, settled);
 }
 
 static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
@@ -103,7 +103,7 @@ static void on_routing_stored(struct managed_op *op, rt_err err) {
     scan_start(replay);
 }
 
-static void on_target(struct meta_record_op *op, rt_err err) {
+static void on_target_read(struct meta_record_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, target);
     struct broker_halves *self = replay->staging;
     if (err && err != RT_ENOTFOUND)
@@ -121,13 +121,13 @@ static void target_read(struct replay *replay) {
     (void)broker_half_role_of(&topic->name, &target.local);
     broker_partitions_path(&target, &path);
     meta_record_read(topic->topics->storage->context.records, &replay->target, rt_buf_bytes(&path),
-                     &replay->arena, NULL, on_target);
+                     &replay->arena, NULL, on_target_read);
     rt_buf_fini(&path);
 }
 
 // OPENING
 
-static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+static void on_cursor_opened(struct managed_cursor_open *open, rt_err err) {
     struct replay *replay = rt_container_of(open, struct replay, open);
     struct broker_halves *self = replay->staging;
     if (err) return replay_end(replay, err, "the cursor of its half messages could not be opened");
@@ -148,5 +148,5 @@ void staging_load(struct broker_halves *self) {
     options.events = &topic->events;
     replay->staging = self;
     broker_topic_hold(topic);
-    managed_cursor_open(topic->log, &replay->open, HALF_CURSOR, &options, on_cursor);
+    managed_cursor_open(topic->log, &replay->open, HALF_CURSOR, &options, on_cursor_opened);
 }

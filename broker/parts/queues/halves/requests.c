@@ -34,7 +34,7 @@ static rt_err verdict_append(struct broker_halves *self, struct rt_bytes id,
 
 // Refuses a chunk or a message of a transaction. With a receipt, an application would take it for a
 // prepared message.
-static bool is_refused(struct broker_publish *publish) {
+static bool refuse_if_unfit(struct broker_publish *publish) {
     const struct broker_entry_facts *facts = publish->facts;
     if (!facts->is_chunk && !facts->has_txn) return false;
     publish->refusal = (struct broker_refusal){
@@ -56,14 +56,14 @@ static void faults_report(struct broker_halves *self, const struct half_message 
                     (const char *)producer.data);
 }
 
-enum broker_publish_decision staging_publish(struct broker_part *part,
-                                             struct broker_publish *publish,
-                                             struct rt_bytes entry) {
+enum broker_publish_decision staging_check_publish(struct broker_part *part,
+                                                   struct broker_publish *publish,
+                                                   struct rt_bytes entry) {
     struct broker_halves *self = staging_of_part(part);
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
     struct half_append wanted = {.publish = publish};
     (void)entry;
-    if (is_refused(publish)) return BROKER_PUBLISH_REJECT;
+    if (refuse_if_unfit(publish)) return BROKER_PUBLISH_REJECT;
     if (!self->is_serving) return BROKER_PUBLISH_WAIT;  // until the topic closes
     if (publish->facts->is_marker) {
         wanted.record.kind = HALF_RECORD_REPEAT;
@@ -95,8 +95,8 @@ static struct half_append *append_of(struct rt_list *node) {
 
 // Returns the entry with its stamp. An entry whose metadata cannot be edited is stored without one,
 // and a replay judges it again.
-void staging_stamps(struct broker_part *part, struct broker_publish *publish,
-                    struct broker_append *append) {
+void staging_before_append(struct broker_part *part, struct broker_publish *publish,
+                           struct broker_append *append) {
     const struct half_append *half = append_of(staging_of_part(part)->appends.prev);
     struct broker_entry_facts facts;
     struct rt_buf stamped = {0};
@@ -112,7 +112,7 @@ void staging_stamps(struct broker_part *part, struct broker_publish *publish,
 
 // Called when a publish ends: at once if the log did not take the entry, and otherwise in the order
 // of the log.
-void staging_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+void staging_on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct rt_list *appends = &staging_of_part(part)->appends;
     struct rt_list *node = publish->is_appended ? appends->next : appends->prev;
     while (node != appends && append_of(node)->publish != publish) node = node->next;

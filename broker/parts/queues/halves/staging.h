@@ -98,7 +98,7 @@ void staging_append_end(struct half_append *append, bool is_appended, uint64_t o
 rt_err staging_append(struct broker_halves *self, const struct half_append *wanted,
                       struct rt_bytes entry);
 // Acknowledges the records in the cursor, and in all subscriptions.
-void staging_settle(struct broker_halves *self, struct half_settled settled);
+void staging_ack_settled(struct broker_halves *self, struct half_settled settled);
 // Judges a request, and fills the record that it would become.
 enum half_judgement staging_judge(const struct broker_halves *self,
                                   const struct half_message *message, uint64_t now_ms,
@@ -107,26 +107,27 @@ void staging_verdict_finish(struct broker_halves *self, struct broker_half_verdi
                             rt_err err);
 
 // REQUESTS of clients and operators (requests.c)
-enum broker_publish_decision staging_publish(struct broker_part *part,
-                                             struct broker_publish *publish, struct rt_bytes entry);
-void staging_stamps(struct broker_part *part, struct broker_publish *publish,
-                    struct broker_append *append);
-void staging_stored(struct broker_part *part, struct broker_publish *publish, rt_err err);
+enum broker_publish_decision staging_check_publish(struct broker_part *part,
+                                                   struct broker_publish *publish,
+                                                   struct rt_bytes entry);
+void staging_before_append(struct broker_part *part, struct broker_publish *publish,
+                           struct broker_append *append);
+void staging_on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err);
 void staging_verdicts_resume(struct broker_halves *self);
 
 // MOVES (moves.c)
 void staging_moves_init(struct broker_halves *self);
 // Sets the routing of commits in the cursor, which the caller flushes. All moves must be settled.
 void staging_routing_set(struct broker_halves *self, struct queue_routing routing);
-void staging_moves_run(struct broker_halves *self);
+void staging_moves_start(struct broker_halves *self);
 void staging_moves_close(struct broker_halves *self);
 
 // CHECKS (checks.c)
 void staging_checks_init(struct broker_halves *self);
-void staging_checks_plan(struct broker_halves *self);  // sets the timer
+void staging_checks_schedule(struct broker_halves *self);  // sets the timer
 // Begins to copy old open messages to the end of the log, so that the log can be trimmed.
 void staging_carry_forward(struct broker_halves *self);
-unsigned staging_checkers(const struct broker_halves *self);
+unsigned staging_checker_count(const struct broker_halves *self);
 
 // LOADING (replay.c). The load holds the topic, and sets `is_serving` if it succeeds.
 void staging_load(struct broker_halves *self);

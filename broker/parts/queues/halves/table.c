@@ -55,55 +55,56 @@ enum half_judgement half_table_judge(const struct half_table *table, enum half_r
 // cursor lags, so a replay sees ids again that were moved and forgotten. The record then overrides
 // the state.
 
-static void become(struct half_table *table, struct half_item *item, enum half_state state,
-                   enum half_line line, uint64_t rank) {
+static void item_set_state(struct half_table *table, struct half_item *item, enum half_state state,
+                           enum half_line line, uint64_t rank) {
     if (item->state != HALF_UNKNOWN) table->counts[item->state]--;
     if (state != HALF_UNKNOWN) table->counts[state]++;
     item->state = state & 7;
-    half_items_line_up(&table->items, item, line, rank);
+    half_items_set_queue(&table->items, item, line, rank);
 }
 
-static void replace(uint64_t *ordinal, uint64_t next, struct half_settled *settled) {
+static void ordinal_replace(uint64_t *ordinal, uint64_t next, struct half_settled *settled) {
     assert(settled->count < 2);
     if (*ordinal) settled->ordinals[settled->count++] = *ordinal;
     *ordinal = next;
 }
 
-static struct half_item *item_of(struct half_table *table, struct half_key key) {
+static struct half_item *item_get_or_add(struct half_table *table, struct half_key key) {
     struct half_item *item = half_items_find(&table->items, key);
     return item ? item : half_items_add(&table->items, key);
 }
 
 static void message_apply(struct half_table *table, const struct half_record *record,
                           uint64_t ordinal, struct half_settled *settled) {
-    struct half_item *item = item_of(table, record->key);
-    replace(&item->message, ordinal, settled);
+    struct half_item *item = item_get_or_add(table, record->key);
+    ordinal_replace(&item->message, ordinal, settled);
     item->prepared_s = (uint32_t)(record->at_ms / MS_PER_S);
     item->checks = record->checks;
     item->intervals = 0;
     if (!half_item_is_open(item)) item->has_letter = false;
     item->has_early_commit = record->kind == HALF_RECORD_LATE;
-    if (item->has_early_commit) return become(table, item, HALF_MOVING, HALF_LINE_MOVES, ordinal);
-    replace(&item->verdict, 0, settled);
+    if (item->has_early_commit)
+        return item_set_state(table, item, HALF_MOVING, HALF_LINE_MOVES, ordinal);
+    ordinal_replace(&item->verdict, 0, settled);
     if (record->kind == HALF_RECORD_PARKED)
-        become(table, item, HALF_PARKED, HALF_LINE_NONE, 0);
+        item_set_state(table, item, HALF_PARKED, HALF_LINE_NONE, 0);
     else
-        become(table, item, HALF_OPEN, HALF_LINE_CHECKS, record->due_ms);
+        item_set_state(table, item, HALF_OPEN, HALF_LINE_CHECKS, record->due_ms);
 }
 
 static void verdict_apply(struct half_table *table, const struct half_record *record,
                           uint64_t ordinal, struct half_settled *settled) {
-    struct half_item *item = item_of(table, record->key);
+    struct half_item *item = item_get_or_add(table, record->key);
     item->has_early_commit = record->kind == HALF_RECORD_EARLY_COMMIT;
     if (half_item_is_open(item) && (item->has_early_commit || record->kind == HALF_RECORD_COMMIT)) {
-        replace(&item->verdict, ordinal, settled);
-        return become(table, item, HALF_MOVING, HALF_LINE_MOVES, ordinal);
+        ordinal_replace(&item->verdict, ordinal, settled);
+        return item_set_state(table, item, HALF_MOVING, HALF_LINE_MOVES, ordinal);
     }
     enum half_state state = item->has_early_commit ? HALF_EARLY_COMMIT : HALF_COMMITTED;
     if (record->kind == HALF_RECORD_ROLLBACK) state = HALF_ROLLED_BACK;
-    replace(&item->message, 0, settled);
-    replace(&item->verdict, ordinal, settled);
-    become(table, item, state, HALF_LINE_OUTCOMES, record->at_ms);
+    ordinal_replace(&item->message, 0, settled);
+    ordinal_replace(&item->verdict, ordinal, settled);
+    item_set_state(table, item, state, HALF_LINE_OUTCOMES, record->at_ms);
 }
 
 static void letter_apply(struct half_table *table, const struct half_record *record) {
@@ -135,9 +136,10 @@ struct half_settled half_table_apply(struct half_table *table, const struct half
 
 // STORING
 
-void half_table_begin(struct half_table *table, const struct half_record *record, bool is_copy) {
+void half_table_begin_append(struct half_table *table, const struct half_record *record,
+                             bool is_copy) {
     if (!changes_state(record)) return;
-    struct half_item *item = item_of(table, record->key);
+    struct half_item *item = item_get_or_add(table, record->key);
     // A copy that follows a verdict in the log would open the id again.
     assert(!item->stores_verdict);
     if (is_copy) {
@@ -151,8 +153,9 @@ void half_table_begin(struct half_table *table, const struct half_record *record
     }
 }
 
-struct half_settled half_table_end(struct half_table *table, const struct half_record *record,
-                                   bool is_copy, uint64_t ordinal) {
+struct half_settled half_table_end_append(struct half_table *table,
+                                          const struct half_record *record, bool is_copy,
+                                          uint64_t ordinal) {
     struct half_item *item =
         changes_state(record) ? half_items_find(&table->items, record->key) : NULL;
     if (item && is_copy) {
@@ -169,12 +172,12 @@ struct half_settled half_table_end(struct half_table *table, const struct half_r
     return (struct half_settled){0};
 }
 
-struct half_settled half_table_moved(struct half_table *table, struct half_item *item,
-                                     uint64_t now_ms) {
+struct half_settled half_table_mark_moved(struct half_table *table, struct half_item *item,
+                                          uint64_t now_ms) {
     struct half_settled settled = {0};
     assert(item->state == HALF_MOVING);
-    replace(&item->message, 0, &settled);
-    become(table, item, HALF_COMMITTED, HALF_LINE_OUTCOMES, now_ms);
+    ordinal_replace(&item->message, 0, &settled);
+    item_set_state(table, item, HALF_COMMITTED, HALF_LINE_OUTCOMES, now_ms);
     return settled;
 }
 
@@ -188,8 +191,8 @@ bool half_table_forget(struct half_table *table, uint64_t since_ms, size_t count
     if (item->rank >= since_ms &&
         half_items_line_length(&table->items, HALF_LINE_OUTCOMES) <= count_max)
         return false;
-    replace(&item->verdict, 0, settled);
-    become(table, item, HALF_UNKNOWN, HALF_LINE_NONE, 0);
+    ordinal_replace(&item->verdict, 0, settled);
+    item_set_state(table, item, HALF_UNKNOWN, HALF_LINE_NONE, 0);
     half_items_remove(&table->items, item);
     return true;
 }

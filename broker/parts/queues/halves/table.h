@@ -89,18 +89,20 @@ struct half_settled {
 
 // Called when the append of a record begins. `is_copy` means that the broker has copied an open
 // message.
-void half_table_begin(struct half_table *table, const struct half_record *record, bool is_copy);
+void half_table_begin_append(struct half_table *table, const struct half_record *record,
+                             bool is_copy);
 // Called when the append ends. The record is stored at `ordinal`, or certainly not stored if that
 // is 0.
-struct half_settled half_table_end(struct half_table *table, const struct half_record *record,
-                                   bool is_copy, uint64_t ordinal);
+struct half_settled half_table_end_append(struct half_table *table,
+                                          const struct half_record *record, bool is_copy,
+                                          uint64_t ordinal);
 // Applies a record that was found in the log.
 struct half_settled half_table_apply(struct half_table *table, const struct half_record *record,
                                      uint64_t ordinal);
 
 // Called when the target has stored the message of an item in the state HALF_MOVING.
-struct half_settled half_table_moved(struct half_table *table, struct half_item *item,
-                                     uint64_t now_ms);
+struct half_settled half_table_mark_moved(struct half_table *table, struct half_item *item,
+                                          uint64_t now_ms);
 // Forgets the oldest outcome if it is from before `since_ms`, or if there are more than
 // `count_max`. Returns false if none was forgotten.
 bool half_table_forget(struct half_table *table, uint64_t since_ms, size_t count_max,

@@ -33,20 +33,20 @@ struct broker_half_view broker_halves_view(const struct broker_halves *self, str
     return view_of(self->part.topic, half_items_find(&self->table.items, half_key_of(id)));
 }
 
-static const char *trouble_of(const struct half_route *route) {
-    return route->mover && route->count ? queue_mover_trouble(route->mover) : "";
+static const char *route_error_text(const struct half_route *route) {
+    return route->mover && route->count ? queue_mover_stall_reason(route->mover) : "";
 }
 
 struct broker_halves_summary broker_halves_summary(const struct broker_halves *self) {
-    const char *trouble = trouble_of(&self->commits);
+    const char *trouble = route_error_text(&self->commits);
     return (struct broker_halves_summary){
         .open = self->table.counts[HALF_OPEN],
         .parked = self->table.counts[HALF_PARKED],
         .moving = self->table.counts[HALF_MOVING],
         .outcomes = half_items_line_length(&self->table.items, HALF_LINE_OUTCOMES),
         .letters = self->waiting_letters.count + self->letters.count,
-        .checkers = staging_checkers(self),
-        .trouble = trouble[0] ? trouble : trouble_of(&self->letters)};
+        .checkers = staging_checker_count(self),
+        .trouble = trouble[0] ? trouble : route_error_text(&self->letters)};
 }
 
 // LISTING

@@ -17,7 +17,7 @@ static const struct broker_ledger_list *spans_of(const struct priority_index *in
 }
 
 // Returns the ordinal up to which no subscription needs labels.
-static uint64_t floor_of(const struct priority_index *index) {
+static uint64_t ack_floor_of(const struct priority_index *index) {
     const struct broker_subscription *subscription = index->topic->subscriptions;
     uint64_t floor = broker_ledger_list_last(spans_of(index));
     for (; subscription; subscription = subscription->hh.next) {
@@ -30,15 +30,16 @@ static uint64_t floor_of(const struct priority_index *index) {
 // THE SIDE LOG. If a record is lost, the next owner of the topic just reads the entries that it
 // described.
 
-static void saved_add(struct priority_index *index, struct priority_saved saved) {
+static void saved_record_add(struct priority_index *index, struct priority_saved saved) {
     index->saved = rt_realloc(index->saved, (index->saved_count + 1) * sizeof(saved));
     index->saved[index->saved_count++] = saved;
 }
 
 static void on_record(void *context, struct proto_ml_position position, struct rt_bytes record) {
     struct priority_index *index = context;
-    uint64_t last = priority_record_apply(&index->levels, spans_of(index), floor_of(index), record);
-    saved_add(index, (struct priority_saved){position, last});
+    uint64_t last =
+        priority_record_apply(&index->levels, spans_of(index), ack_floor_of(index), record);
+    saved_record_add(index, (struct priority_saved){position, last});
 }
 
 static void on_replayed(void *context, bool has_gaps) {
@@ -51,12 +52,12 @@ static void on_replayed(void *context, bool has_gaps) {
 static void on_saved(void *context, struct proto_ml_position position, rt_err err) {
     struct priority_index *index = context;
     if (!err)
-        saved_add(index,
-                  (struct priority_saved){position, broker_ledger_list_last(spans_of(index))});
+        saved_record_add(
+            index, (struct priority_saved){position, broker_ledger_list_last(spans_of(index))});
 }
 
 void priority_index_trim(struct priority_index *index) {
-    uint64_t floor = floor_of(index);
+    uint64_t floor = ack_floor_of(index);
     size_t gone = 0;
     priority_levels_forget(&index->levels, floor);
     while (gone < index->saved_count && index->saved[gone].last <= floor) gone++;
@@ -66,7 +67,7 @@ void priority_index_trim(struct priority_index *index) {
     memmove(index->saved, index->saved + gone, index->saved_count * sizeof(*index->saved));
 }
 
-static void unsaved_add(struct priority_index *index, size_t bytes) {
+static void save_when_due(struct priority_index *index, size_t bytes) {
     struct rt_buf record = {0};
     rt_err err = RT_OK;
     index->unsaved_bytes += bytes;
@@ -92,18 +93,18 @@ void priority_index_add(struct priority_index *index, uint64_t ordinal, unsigned
                         size_t bytes) {
     markers_add(index, ordinal - 1);
     index->newest = ordinal;
-    if (label == PRIORITY_UNKNOWN) return priority_index_complete(index);
+    if (label == PRIORITY_UNKNOWN) return priority_index_schedule_scan(index);
     priority_levels_set(&index->levels, ordinal, ordinal, label);
-    unsaved_add(index, bytes);
+    save_when_due(index, bytes);
 }
 
-void priority_index_follow(struct priority_index *index) {
+void priority_index_catch_up(struct priority_index *index) {
     markers_add(index, broker_ledger_list_last(spans_of(index)));
 }
 
 // READING UNKNOWN ENTRIES
 
-static uint64_t unknown_next(const struct priority_index *index) {
+static uint64_t next_unindexed(const struct priority_index *index) {
     const struct broker_subscription *subscription = index->topic->subscriptions;
     uint64_t first = 0, last = broker_ledger_list_last(spans_of(index));
     for (; subscription; subscription = subscription->hh.next) {
@@ -126,7 +127,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     priority_levels_set(&index->levels, entry->ordinal, entry->ordinal, label);
     index->scanned = entry->ordinal;
     index->read_entries++;
-    unsaved_add(index, entry->payload.size);
+    save_when_due(index, entry->payload.size);
 }
 
 // Entries that are lost or damaged get the default priority. Dispatch skips or reports them when
@@ -144,7 +145,7 @@ static bool is_canceled(struct managed_scan *scan) {
 
 // Continues the scan with the next ledger, for the subscriptions that do not need the absent entry.
 // That entry may come back, so it stays unknown until a later pass.
-static void absent_ledger_pass(struct priority_index *index, uint64_t ordinal) {
+static void absent_ledger_skip(struct priority_index *index, uint64_t ordinal) {
     const int64_t ledger = broker_position_of(spans_of(index), ordinal).ledger;
     index->scanned =
         broker_ordinal_upto(spans_of(index), (struct proto_ml_position){ledger + 1, -1});
@@ -155,7 +156,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     index->is_reading = false;
     if (is_canceled(scan)) return broker_topic_drop(index->topic);
     if (scan->withheld)
-        absent_ledger_pass(index, scan->next);
+        absent_ledger_skip(index, scan->next);
     else if (err)
         rt_log_warn("broker", "the priorities of entries cannot be read now topic=%s err=%s",
                     index->topic->full, rt_err_name(err));
@@ -171,11 +172,11 @@ static const struct managed_scan_calls scan_calls = {
 static void scan_fire(struct rt_timer *timer) {
     struct priority_index *index = rt_container_of(timer, struct priority_index, scan);
     if (index->is_reading) return;
-    priority_index_follow(index);
-    uint64_t first = unknown_next(index);
+    priority_index_catch_up(index);
+    uint64_t first = next_unindexed(index);
     if (!first && index->scanned) {
         index->scanned = 0;
-        first = unknown_next(index);
+        first = next_unindexed(index);
     }
     if (!first) return;
     index->is_reading = true;
@@ -184,7 +185,7 @@ static void scan_fire(struct rt_timer *timer) {
     managed_scan_pause(&index->reading);  // the next unknown entry may lie elsewhere
 }
 
-void priority_index_complete(struct priority_index *index) {
+void priority_index_schedule_scan(struct priority_index *index) {
     if (!index->is_reading && !rt_timer_is_armed(&index->scan)) rt_timer_after(&index->scan, 0);
 }
 

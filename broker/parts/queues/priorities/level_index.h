@@ -46,9 +46,9 @@ void priority_index_delete(struct broker_topic *topic);
 void priority_index_add(struct priority_index *index, uint64_t ordinal, unsigned label,
                         size_t bytes);
 // Labels the entries at the end of the log that no publish has stored.
-void priority_index_follow(struct priority_index *index);
+void priority_index_catch_up(struct priority_index *index);
 // Reads the unknown entries that subscriptions have not acknowledged, and wakes the topic.
-void priority_index_complete(struct priority_index *index);
+void priority_index_schedule_scan(struct priority_index *index);
 // Frees the labels and records that no subscription needs.
 void priority_index_trim(struct priority_index *index);
 

@@ -31,7 +31,7 @@ static const struct priority_block *block_of(const struct priority_levels *level
     return block ? block : &unknown;
 }
 
-static void cover(struct priority_levels *levels, uint64_t number) {
+static void span_extend(struct priority_levels *levels, uint64_t number) {
     uint64_t end = levels->first + levels->span;
     if (number >= levels->first && number < end) return;
     uint64_t first = levels->span && levels->first < number ? levels->first : number;
@@ -46,8 +46,9 @@ static void cover(struct priority_levels *levels, uint64_t number) {
     levels->span = span;
 }
 
-static struct priority_block *block_make(struct priority_levels *levels, uint64_t ordinal) {
-    cover(levels, ordinal / ENTRIES);
+static struct priority_block *block_get_or_create(struct priority_levels *levels,
+                                                  uint64_t ordinal) {
+    span_extend(levels, ordinal / ENTRIES);
     struct priority_block **place = &levels->blocks[ordinal / ENTRIES - levels->first];
     if (*place) return *place;
     struct priority_block *block = *place = RT_NEW(struct priority_block);
@@ -116,7 +117,7 @@ static void range_set(struct priority_levels *levels, uint64_t first, uint64_t l
     assert(label != PRIORITY_UNKNOWN && label < priority_levels_width(levels));
     if (label > levels->highest_label) levels->highest_label = label;
     for (; first <= last; first = block_end(first, last) + 1) {
-        struct priority_block *block = block_make(levels, first);
+        struct priority_block *block = block_get_or_create(levels, first);
         block_set(block, first, block_end(first, last), label);
         block->is_unsaved |= is_new;
     }

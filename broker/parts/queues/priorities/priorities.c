@@ -86,20 +86,20 @@ static void before_subscription_close(struct broker_subscription *subscription, 
 }
 
 // Completes the index, since the subscription may have entries whose labels are not known.
-static void priorities_extend(struct broker_subscription *subscription) {
+static void index_scan_schedule(struct broker_subscription *subscription) {
     struct priorities *self = priorities_of(subscription->topic);
-    if (self) priority_index_complete(&self->index);
+    if (self) priority_index_schedule_scan(&self->index);
 }
 
 // SETTINGS
 
-static bool is_wanted(const struct broker_topic *topic) {
+static bool uses_priorities(const struct broker_topic *topic) {
     return broker_queue_text(topic, NULL, BROKER_QUEUE_PRIORITY_MAX).size ||
            broker_queue_text(topic, NULL, BROKER_QUEUE_PRIORITY_DEFAULT).size ||
            broker_queue_text(topic, NULL, BROKER_QUEUE_PRIORITY_FAIRNESS).size;
 }
 
-static uint64_t highest_read(const struct broker_topic *topic) {
+static uint64_t max_priority_read(const struct broker_topic *topic) {
     uint64_t highest = broker_queue_number(topic, NULL, BROKER_QUEUE_PRIORITY_MAX, JMS_HIGHEST);
     uint64_t wide = 0;
     if (highest == PRIORITY_MAX && broker_topic_is_queue(topic) &&
@@ -111,14 +111,14 @@ static uint64_t highest_read(const struct broker_topic *topic) {
 }
 
 static struct priority_scale scale_read(const struct broker_topic *topic) {
-    uint64_t highest = highest_read(topic);
+    uint64_t highest = max_priority_read(topic);
     uint64_t unnamed = broker_queue_number(topic, NULL, BROKER_QUEUE_PRIORITY_DEFAULT,
                                            highest / 2 < JMS_DEFAULT ? highest / 2 : JMS_DEFAULT);
     return (struct priority_scale){(uint8_t)highest,
                                    (uint8_t)(unnamed < highest ? unnamed : highest)};
 }
 
-static void switch_on(struct broker_topic *topic) {
+static void priorities_enable(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_priorities);
     struct priorities *self = part ? self_of(part) : RT_NEW(struct priorities);
     struct broker_subscription *subscription = topic->subscriptions;
@@ -137,7 +137,7 @@ static void switch_on(struct broker_topic *topic) {
 // Switches priorities off, and disconnects the consumers of ranked subscriptions. Dispatch finds
 // the entries that a ranking has taken over only when it restarts, which it does when they
 // reconnect.
-static void switch_off(struct priorities *self) {
+static void priorities_disable(struct priorities *self) {
     struct broker_subscription *subscription, *next;
     self->is_on = false;
     priority_index_close(&self->index);
@@ -151,17 +151,17 @@ static void switch_off(struct priorities *self) {
 static void on_settings_change(struct broker_topic *topic) {
     struct priorities *self = priorities_of(topic);
     if (!topic->name.is_persistent || topic->state == BROKER_TOPIC_CLOSING) return;
-    if (self && (!is_wanted(topic) ||
+    if (self && (!uses_priorities(topic) ||
                  self->index.levels.is_wide != priority_scale_is_wide(scale_read(topic))))
-        switch_off(self);
-    if (is_wanted(topic)) return switch_on(topic);
+        priorities_disable(self);
+    if (uses_priorities(topic)) return priorities_enable(topic);
     priority_index_delete(topic);
 }
 
 static void on_periodic_check(struct broker_part *part) {
     if (!self_of(part)->is_on) return;
     priority_index_trim(&self_of(part)->index);
-    priority_index_complete(&self_of(part)->index);
+    priority_index_schedule_scan(&self_of(part)->index);
 }
 
 static void on_topic_close(struct broker_part *part, bool deletes) {
@@ -214,7 +214,7 @@ bool broker_priorities_backlog(const struct broker_subscription *subscription,
     struct priorities *self = priorities_of(subscription->topic);
     uint64_t counts[PRIORITY_WIDE_LABELS];
     if (!self || !priority_applies_to(subscription)) return false;
-    priority_index_follow(&self->index);
+    priority_index_catch_up(&self->index);
     priority_levels_count(&self->index.levels, broker_subscription_acks(subscription),
                           broker_ledger_list_last(managed_ledger_spans(subscription->topic->log)),
                           counts);
@@ -291,8 +291,8 @@ const struct broker_part_kind broker_part_priorities = {
     .name = "priorities",
     .publish_bytes = sizeof(struct publish_note),
     .on_settings_change = on_settings_change,
-    .on_subscription_open = priorities_extend,
-    .on_cursor_reset = priorities_extend,
+    .on_subscription_open = index_scan_schedule,
+    .on_cursor_reset = index_scan_schedule,
     .on_topic_close = on_topic_close,
     .destroy = destroy,
     .on_periodic_check = on_periodic_check,

@@ -38,7 +38,7 @@ static void arrays_allocate(struct priority_ranking *ranking, unsigned width) {
 }
 
 // Called when dispatch begins, or begins again at the mark-delete position.
-static void restart(const struct round *round) {
+static void ranking_restart(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     if (!ranking->chosen) arrays_allocate(ranking, priority_levels_width(&round->index->levels));
     returned_clear(ranking);
@@ -52,7 +52,7 @@ static void restart(const struct round *round) {
 
 // Adapts the size of the next choice to how much of the last one was dispatched. Chosen entries
 // that are still in `again` were not, as under a rate limit.
-static void choice_settle(const struct round *round) {
+static void round_capacity_adapt(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     unsigned count = ranking->chosen_count, left = 0;
     for (unsigned i = 0; i < count; i++)
@@ -67,7 +67,7 @@ static void choice_settle(const struct round *round) {
 
 // Moves the entries of `set` to the `returned` sets of their labels. An entry at or after its
 // label's mark is left out, since the mark will reach it.
-static void returned_file(const struct round *round, struct broker_ordinal_set *set) {
+static void returned_sort_by_label(const struct round *round, struct broker_ordinal_set *set) {
     struct broker_ordinal_set taken = *set;
     *set = (struct broker_ordinal_set){0};
     for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(&taken, ordinal + 1));) {
@@ -91,7 +91,7 @@ static bool has_to_wait(struct round *round) {
         ranking->awaited = 0;
         return false;
     }
-    priority_index_complete(round->index);
+    priority_index_schedule_scan(round->index);
     ranking->known = unknown;
     ranking->awaited = unknown <= awaited ? awaited : round->last;
     round->last = unknown - 1;
@@ -101,8 +101,8 @@ static bool has_to_wait(struct round *round) {
 // CHOOSING
 
 // Returns the label's next new entry, or 0. Skips entries that a feature keeps back; the feature
-// returns them with broker_subscription_due.
-static uint64_t new_head(const struct round *round, unsigned label) {
+// returns them with broker_subscription_mark_due.
+static uint64_t next_new_entry(const struct round *round, unsigned label) {
     uint64_t *mark = &round->ranking->marks[label];
     for (uint64_t found; (found = priority_levels_next(&round->index->levels, round->acks, label,
                                                        *mark, round->last));) {
@@ -120,7 +120,8 @@ static void head_find(const struct round *round, unsigned label) {
     for (; head && broker_acks_has(round->acks, head);
          head = broker_ordinal_set_next(returned, head))
         (void)broker_ordinal_set_remove(returned, head);
-    round->ranking->heads[label] = head && head <= round->last ? head : new_head(round, label);
+    round->ranking->heads[label] =
+        head && head <= round->last ? head : next_new_entry(round, label);
 }
 
 // Returns the label of the oldest entry, or of the oldest with the highest level.
@@ -140,7 +141,7 @@ static unsigned label_choose(const struct round *round, bool is_oldest) {
     return best;
 }
 
-static unsigned room_of(const struct round *round) {
+static unsigned round_capacity(const struct round *round) {
     const struct broker_ready_consumers *ready_consumers = &round->subscription->ready_consumers;
     uint64_t permits = 0, room = round->ranking->room;
     for (size_t i = 0; i < ready_consumers->count && permits < room; i++) {
@@ -155,7 +156,7 @@ static unsigned room_of(const struct round *round) {
 // starvation may overtake.
 static void entries_choose(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
-    unsigned room = room_of(round);
+    unsigned room = round_capacity(round);
     uint64_t newest = 0;
     int64_t credit = ranking->credit, price = (int64_t)ranking->fairness - 1;
     for (unsigned label = 0; label < priority_levels_end(&round->index->levels); label++) {
@@ -184,16 +185,16 @@ void priority_ranking_choose(struct priority_ranking *ranking, struct priority_i
                           .subscription = subscription,
                           .acks = broker_subscription_acks(subscription),
                           .last = broker_topic_last_readable(subscription->topic)};
-    if (!ranking->chosen || subscription->next < ranking->taken_over) restart(&round);
+    if (!ranking->chosen || subscription->next < ranking->taken_over) ranking_restart(&round);
     if (subscription->next <= round.last) subscription->next = round.last + 1;
     ranking->taken_over = subscription->next;
     // Unused credit for sending the oldest entry does not accumulate.
     if (ranking->credit >= ranking->fairness) ranking->credit = (int64_t)ranking->fairness - 1;
-    priority_index_follow(index);
-    choice_settle(&round);
-    returned_file(&round, &subscription->again);
+    priority_index_catch_up(index);
+    round_capacity_adapt(&round);
+    returned_sort_by_label(&round, &subscription->again);
     if (has_to_wait(&round)) return;
-    returned_file(&round, &ranking->returned[PRIORITY_UNKNOWN]);
+    returned_sort_by_label(&round, &ranking->returned[PRIORITY_UNKNOWN]);
     entries_choose(&round);
     for (unsigned i = 0; i < ranking->chosen_count; i++)
         (void)broker_ordinal_set_add(&subscription->again, ranking->chosen[i]);

@@ -31,7 +31,8 @@ const char *retry_cause_name(enum retry_cause cause) {
 // its key.
 static void entry_release(struct retrying *self, const struct retry_item *item) {
     struct broker_subscription *subscription = self->subscription;
-    if (!retrying_keeps_order(self)) return broker_subscription_due(subscription, item->ordinal);
+    if (!retrying_keeps_order(self))
+        return broker_subscription_mark_due(subscription, item->ordinal);
     broker_keys_resume(&subscription->keys, item->slot, item->ordinal);
     broker_subscription_wake(subscription);
 }
@@ -72,7 +73,7 @@ void retry_sweep_arm(struct retrying *self) {
 
 // WAITING FOR THE TIME
 
-static void due_arm(struct retrying *self, uint64_t at_ms) {
+static void due_timer_arm(struct retrying *self, uint64_t at_ms) {
     uint64_t now_ms = now_ms_of(self), wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
     if (at_ms == UINT64_MAX || (rt_timer_is_armed(&self->due) && self->armed_ms <= at_ms)) return;
     if (wait_ms > SLEEP_MAX_MS) wait_ms = SLEEP_MAX_MS;
@@ -86,13 +87,13 @@ static void due_fire(struct rt_timer *timer) {
     for (unsigned i = 0; i < TURN_ENTRIES && (ordinal = retry_table_pop_due(&self->table, now_ms));
          i++)
         entry_release(self, retry_table_find(&self->table, ordinal));
-    due_arm(self, retry_table_next_ms(&self->table));
+    due_timer_arm(self, retry_table_next_ms(&self->table));
 }
 
 // DEAD LETTERS
 
-static void letter_cause(struct queue_dead_letters_owner *owner, uint64_t ordinal,
-                         struct queue_letter_cause *cause) {
+static void dead_letter_cause_get(struct queue_dead_letters_owner *owner, uint64_t ordinal,
+                                  struct queue_letter_cause *cause) {
     const struct retrying *self = rt_container_of(owner, struct retrying, letters_owner);
     const struct retry_item *item = retry_table_find(&self->table, ordinal);
     if (!item || !item->is_dead) return;
@@ -100,22 +101,22 @@ static void letter_cause(struct queue_dead_letters_owner *owner, uint64_t ordina
                                          item->failures};
 }
 
-static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
+static void on_dead_letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
     entry_forget(rt_container_of(owner, struct retrying, letters_owner), ordinal);
 }
 
-static void on_settled(struct retry_store *store, struct retry_item *item) {
+static void on_item_durable(struct retry_store *store, struct retry_item *item) {
     struct retrying *self = rt_container_of(store, struct retrying, store);
     uint64_t ordinal = item->ordinal;
     retry_sweep_arm(self);
-    replication_note_retry(self->subscription, ordinal);
+    replication_record_retry(self->subscription, ordinal);
     if (item->is_suspect && item->cause != RETRY_CRASHED)
         (void)broker_ordinal_set_add(&self->suspects.unproven, ordinal);
     if (!item->is_dead) {
         bool is_kept = broker_ordinal_set_has(&self->table.kept, ordinal);
         if (!is_kept && item->due_ms <= now_ms_of(self)) return;  // replayed, and due already
         retry_table_schedule(&self->table, item);
-        return due_arm(self, item->due_ms);
+        return due_timer_arm(self, item->due_ms);
     }
     if (!self->letters)
         self->letters = queue_dead_letters_new(self->subscription, &self->letters_owner);
@@ -131,8 +132,8 @@ static uint32_t failures_of(const struct retrying *self, uint64_t ordinal) {
 }
 
 // Returns the state of a message that fails once more.
-static struct retry_item fate_of(const struct retrying *self, uint32_t failures,
-                                 enum retry_cause cause) {
+static struct retry_item failed_item_build(const struct retrying *self, uint32_t failures,
+                                           enum retry_cause cause) {
     const struct retry_settings *settings = &self->settings;
     uint64_t random = rt_random_u64(rt_loop_random(self->subscription->topic->loop));
     if (failures < RETRY_FAILURES_MAX) failures++;
@@ -150,7 +151,7 @@ static struct retry_item fate_of(const struct retrying *self, uint32_t failures,
 
 // The chunks of a message are returned one by one. They get one failure count and one due time, so
 // they become a dead letter together.
-void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause) {
+void retry_record_failure(struct retrying *self, uint64_t ordinal, enum retry_cause cause) {
     const struct broker_chunked_message *message = broker_chunked_of(self->subscription, ordinal);
     if (!message || !message->returned) {
         uint32_t failures = failures_of(self, ordinal);
@@ -158,18 +159,18 @@ void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause)
             uint32_t own = failures_of(self, message->chunks[i].ordinal);
             if (own > failures) failures = own;
         }
-        self->fate = fate_of(self, failures, cause);
+        self->fate = failed_item_build(self, failures, cause);
         self->failures++;
         self->timeouts += cause == RETRY_TIMED_OUT;
         self->crashes += cause == RETRY_CRASHED;
     }
-    struct retry_item *item = retry_table_get(&self->table, ordinal);
+    struct retry_item *item = retry_table_get_or_add(&self->table, ordinal);
     self->fate.ordinal = item->ordinal;
     self->fate.slot = item->slot;
     *item = self->fate;
     (void)broker_ordinal_set_add(&self->table.kept, ordinal);
     (void)broker_ordinal_set_remove(&self->suspects.unproven, ordinal);
-    retry_store_change(&self->store, ordinal);
+    retry_store_mark_changed(&self->store, ordinal);
     retry_sweep_arm(self);
 }
 
@@ -209,9 +210,10 @@ void retry_ack_timeout_arm(struct retrying *self) {
 // LIFE
 
 void retry_failures_init(struct retrying *self) {
-    static const struct retry_store_events events = {on_settled};
+    static const struct retry_store_events events = {on_item_durable};
     struct rt_loop *loop = self->subscription->topic->loop;
-    self->letters_owner = (struct queue_dead_letters_owner){letter_cause, letter_ended};
+    self->letters_owner =
+        (struct queue_dead_letters_owner){dead_letter_cause_get, on_dead_letter_ended};
     self->swept = 0;
     self->swept_acked = UINT64_MAX;
     rt_timer_init(&self->due, loop, due_fire, "broker.retry_due");

@@ -108,12 +108,12 @@ static void on_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
     bool is_letter = !broker_ordinal_set_remove(&self->later_chunks, ordinal);
     self->call->count += id && is_letter;
     struct broker_subscription *holder = holder_of(self);
-    if (id && holder) broker_subscription_note_consumed(holder);  // also in other clusters
+    if (id && holder) broker_subscription_record_consumed(holder);  // also in other clusters
     self->progress_ns = rt_loop_now(loop);
     rt_flush_later(loop, &self->run);
 }
 
-static struct target *target_get(struct walk *self, struct rt_bytes name) {
+static struct target *target_get_or_create(struct walk *self, struct rt_bytes name) {
     const struct broker_letters_call *call = self->call;
     struct target *target = self->targets;
     struct rt_buf key = {0};
@@ -149,7 +149,7 @@ static void target_name_print(const struct broker_letters_call *call, struct rt_
 static void move_add(struct walk *self, uint64_t ordinal, struct rt_bytes origin) {
     struct rt_buf name = {0};
     target_name_print(self->call, origin, &name);
-    queue_transfer_add(target_get(self, rt_buf_bytes(&name))->transfer, ordinal);
+    queue_transfer_add(target_get_or_create(self, rt_buf_bytes(&name))->transfer, ordinal);
     rt_buf_fini(&name);
 }
 
@@ -208,7 +208,7 @@ static bool is_hidden(struct walk *self, const struct managed_entry *entry,
                                                                     facts) != BROKER_DISPATCH_SEND);
 }
 
-static void entry_consider(struct walk *self, const struct managed_entry *entry) {
+static void entry_list_or_move(struct walk *self, const struct managed_entry *entry) {
     struct broker_letters_call *call = self->call;
     struct rt_bytes bytes = rt_slice_bytes(entry->payload);
     struct broker_entry_facts facts;
@@ -236,7 +236,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     if (self->err || self->has_stopped || entry->ordinal > self->last)
         return managed_scan_stop(scan);
     if (!move_count(self)) self->progress_ns = rt_loop_now(self->call->topic->loop);
-    entry_consider(self, entry);
+    entry_list_or_move(self, entry);
 }
 
 static void on_scanned(struct managed_scan *scan, rt_err err) {
@@ -269,13 +269,13 @@ static void walk_end(struct walk *self) {
 
 // Returns whether the call has used up its time. A call that sends letters back ends only after at
 // least one, so that repeating it makes progress.
-static bool is_late(const struct walk *self) {
+static bool is_past_deadline(const struct walk *self) {
     const struct broker_letters_call *call = self->call;
     return rt_loop_now(call->topic->loop) - self->began_ns > CALL_S * RT_NS_PER_S &&
            (call->found || call->count) && !call->has_position;
 }
 
-static void walk_run(struct rt_flush *flush) {
+static void walk_continue(struct rt_flush *flush) {
     struct walk *self = rt_container_of(flush, struct walk, run);
     struct broker_topic *topic = self->call->topic;
     const struct broker_subscription *holder = holder_of(self);
@@ -286,7 +286,7 @@ static void walk_run(struct rt_flush *flush) {
     if (self->err || !holder) return walk_end(self);
     if (!self->call->has_position)
         self->next = broker_acks_next_open(broker_subscription_acks(holder), self->next);
-    if (self->next <= self->last && is_late(self)) self->has_stopped = true;
+    if (self->next <= self->last && is_past_deadline(self)) self->has_stopped = true;
     if (self->next > self->last || self->has_stopped) {
         if (!move_count(self)) walk_end(self);
     } else if (move_count(self) + READ_COUNT <= MOVES_MAX) {
@@ -300,10 +300,12 @@ static void tick_fire(struct rt_timer *timer) {
     struct rt_loop *loop = self->call->topic->loop;
     if (move_count(self) && rt_loop_now(loop) - self->progress_ns > TIMEOUT_S * RT_NS_PER_S) {
         const struct target *target = self->targets;
-        while (target->next && !*queue_transfer_trouble(target->transfer)) target = target->next;
+        while (target->next && !*queue_transfer_stall_reason(target->transfer))
+            target = target->next;
         if (!self->err)
-            self->err = rt_why_set(&self->call->why, RT_EUNREACHABLE, "%s takes no message: %s",
-                                   target_name(target), queue_transfer_trouble(target->transfer));
+            self->err =
+                rt_why_set(&self->call->why, RT_EUNREACHABLE, "%s takes no message: %s",
+                           target_name(target), queue_transfer_stall_reason(target->transfer));
     }
     rt_timer_after(timer, PROGRESS_POLL_MS * RT_NS_PER_MS);
     rt_flush_later(loop, &self->run);
@@ -320,7 +322,7 @@ void broker_letters_start(struct broker_letters_call *call) {
     self->last = self->next ? broker_topic_last_readable(topic) : 0;
     if (!self->next) self->next = 1;
     self->began_ns = rt_loop_now(topic->loop);
-    rt_flush_init(&self->run, walk_run, "broker.letters");
+    rt_flush_init(&self->run, walk_continue, "broker.letters");
     rt_timer_init(&self->tick, topic->loop, tick_fire, "broker.letters");
     tick_fire(&self->tick);
 }

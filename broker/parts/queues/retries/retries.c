@@ -119,7 +119,7 @@ static void destroy(struct broker_part *part) {
 static void before_consumer_remove(struct broker_part *part, struct broker_consumer *consumer) {
     struct retrying *self = retrying_of(consumer->subscription);
     (void)part;
-    if (self) retry_suspects_depart(self, consumer);
+    if (self) retry_suspects_on_consumer_gone(self, consumer);
 }
 
 // Returns false if the entry has not failed.
@@ -129,7 +129,7 @@ static bool cause_of(struct retrying *self, const struct broker_returned *return
     case BROKER_RETURN_REFUSED:
         *cause = returned->consumer->is_lost ? RETRY_CRASHED : RETRY_REFUSED;
         return *cause == RETRY_REFUSED || !self->settings.suspect_timeout_ms ||
-               retry_suspects_convict(self, returned);
+               retry_suspects_blame_crash(self, returned);
     case BROKER_RETURN_TIMED_OUT: *cause = RETRY_TIMED_OUT; return true;
     case BROKER_RETURN_ABORTED:
         *cause = RETRY_ABORTED;
@@ -153,7 +153,7 @@ static bool intercept_redelivery(struct broker_part *part, const struct broker_r
     // Drops the core's own redelivery count, which would take more memory than the whole state of a
     // retry.
     broker_subscription_forget(returned->subscription, returned->ordinal);
-    if (cause_of(self, returned, &cause)) retry_fail(self, returned->ordinal, cause);
+    if (cause_of(self, returned, &cause)) retry_record_failure(self, returned->ordinal, cause);
     return !retrying_keeps_order(self) &&
            broker_ordinal_set_has(&self->table.kept, returned->ordinal);
 }
@@ -165,7 +165,7 @@ static bool is_dispatch_paused(const struct broker_part *part,
     struct retrying *self = retrying_of(subscription);
     (void)part;
     if (!self) return false;
-    retry_suspects_look(self);
+    retry_suspects_check_trials(self);
     return !self->store.is_ready;
 }
 
@@ -222,7 +222,7 @@ static void before_send(struct broker_part *part, struct broker_consumer *consum
     if (item->failures && retrying_keeps_order(self))
         broker_keys_await_answers(&subscription->keys, item->slot);
     if (item->is_suspect && self->settings.suspect_timeout_ms)
-        retry_suspects_sent(self, consumer, ordinal);
+        retry_suspects_on_send(self, consumer, ordinal);
 }
 
 // REPORTING
@@ -303,13 +303,13 @@ bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ord
     uint32_t failures =
         status->failures < RETRY_FAILURES_MAX ? status->failures : RETRY_FAILURES_MAX;
     if (own ? own->is_dead || own->failures >= failures : !failures) return true;
-    struct retry_item *item = retry_table_get(&self->table, ordinal);
+    struct retry_item *item = retry_table_get_or_add(&self->table, ordinal);
     item->failures = failures & RETRY_FAILURES_MAX;
     item->cause = status->cause_code & 3U;
     item->due_ms = status->due_ms & RETRY_DUE_MAX_MS;
     item->is_unstored = true;
     (void)broker_ordinal_set_add(&self->table.kept, ordinal);
-    retry_store_change(&self->store, ordinal);
+    retry_store_mark_changed(&self->store, ordinal);
     retry_sweep_arm(self);
     return true;
 }

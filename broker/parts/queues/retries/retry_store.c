@@ -24,12 +24,12 @@ static const struct broker_ledger_list *spans_of(const struct retry_store *self)
     return managed_ledger_spans(self->subscription->topic->log);
 }
 
-static bool is_open_entry(const struct retry_store *self, uint64_t ordinal) {
+static bool is_unacked_entry(const struct retry_store *self, uint64_t ordinal) {
     return ordinal > broker_ledger_list_first(spans_of(self)) &&
            !broker_acks_has(broker_subscription_acks(self->subscription), ordinal);
 }
 
-static void run_later(struct retry_store *self) {
+static void flush_schedule(struct retry_store *self) {
     rt_flush_later(self->subscription->topic->loop, &self->run);
 }
 
@@ -38,8 +38,8 @@ static void run_later(struct retry_store *self) {
 static void state_replay(struct retry_store *self, const struct retry_state *state) {
     uint64_t ordinal = broker_ordinal_of(spans_of(self), state->position);
     self->weight++;
-    if (!is_open_entry(self, ordinal)) return;
-    struct retry_item *item = retry_table_get(self->table, ordinal);
+    if (!is_unacked_entry(self, ordinal)) return;
+    struct retry_item *item = retry_table_get_or_add(self->table, ordinal);
     if (state->item.failures < item->failures || item->is_unstored) return;
     *item = state->item;
     item->ordinal = ordinal & RETRY_ORDINAL_MAX;
@@ -64,10 +64,10 @@ static void on_ready(void *context, bool has_gaps) {
     struct retry_store *self = context;
     (void)has_gaps;  // the entries of lost records are delivered as if they had never failed
     self->settling = 1;
-    run_later(self);
+    flush_schedule(self);
 }
 
-static void replayed_settle(struct retry_store *self) {
+static void replayed_items_notify(struct retry_store *self) {
     for (unsigned i = 0; i < STATES_MAX && self->settling; i++) {
         uint64_t ordinal = broker_ordinal_set_next(&self->table->known, self->settling);
         struct retry_item *item = ordinal ? retry_table_find(self->table, ordinal) : NULL;
@@ -76,7 +76,7 @@ static void replayed_settle(struct retry_store *self) {
     }
     self->is_ready = !self->settling;
     if (self->is_ready) broker_subscription_wake(self->subscription);
-    run_later(self);
+    flush_schedule(self);
 }
 
 // TRIMMING. A snapshot leaves out acknowledged entries. Their records are trimmed only when the
@@ -106,7 +106,7 @@ static void trimming_start(struct retry_store *self) {
     managed_cursor_flush(self->subscription->cursor, &self->trimming->op, on_cursor_stored);
 }
 
-static void snapshot_consider(struct retry_store *self) {
+static void snapshot_start_if_due(struct retry_store *self) {
     const struct broker_ledger_list *ledgers = broker_side_log_spans(self->log);
     if (self->snapshot_next || self->trimming || !ledgers || ledgers->count < 2) return;
     if (self->weight <= 2 * self->table->known.count + WEIGHT_SLACK) return;
@@ -140,13 +140,13 @@ static void changes_write(struct retry_store *self, struct retry_record_writer *
 static void snapshot_write(struct retry_store *self, struct retry_record_writer *writer) {
     uint64_t ordinal = broker_ordinal_set_next(&self->table->known, self->snapshot_next);
     for (unsigned i = 0; ordinal && i < STATES_MAX; i++) {
-        if (is_open_entry(self, ordinal)) state_write(self, writer, ordinal);
+        if (is_unacked_entry(self, ordinal)) state_write(self, writer, ordinal);
         ordinal = broker_ordinal_set_next(&self->table->known, ordinal + 1);
     }
     self->snapshot_after = ordinal;
 }
 
-static void written_settle(struct retry_store *self, bool is_stored) {
+static void write_complete(struct retry_store *self, bool is_stored) {
     uint64_t ordinal = broker_ordinal_set_next(&self->writing, 1);
     for (; ordinal; ordinal = broker_ordinal_set_next(&self->writing, ordinal + 1)) {
         struct retry_item *item = retry_table_find(self->table, ordinal);
@@ -166,14 +166,14 @@ static void on_stored(void *context, struct proto_ml_position position, rt_err e
                     self->subscription->topic->full, self->subscription->name, rt_err_name(err));
     self->is_writing = false;
     self->is_failing = err != RT_OK;
-    written_settle(self, !err);
+    write_complete(self, !err);
     if (err) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     if (self->snapshot_next) {
         if (self->snapshot_start.ledger < 0) self->snapshot_start = position;
         self->snapshot_next = self->snapshot_after;
         if (!self->snapshot_next) trimming_start(self);
     }
-    run_later(self);
+    flush_schedule(self);
 }
 
 static rt_err record_append(struct retry_store *self) {
@@ -187,11 +187,11 @@ static rt_err record_append(struct retry_store *self) {
     return err;
 }
 
-static void store_run(struct rt_flush *flush) {
+static void on_flush(struct rt_flush *flush) {
     struct retry_store *self = rt_container_of(flush, struct retry_store, run);
-    if (self->settling) return replayed_settle(self);
+    if (self->settling) return replayed_items_notify(self);
     if (!self->is_ready || self->is_writing || rt_timer_is_armed(&self->pause)) return;
-    snapshot_consider(self);
+    snapshot_start_if_due(self);
     if (!self->changed.count && !self->snapshot_next) return;
     self->is_writing = true;
     rt_err err = record_append(self);
@@ -199,12 +199,12 @@ static void store_run(struct rt_flush *flush) {
 }
 
 static void pause_fire(struct rt_timer *timer) {
-    run_later(rt_container_of(timer, struct retry_store, pause));
+    flush_schedule(rt_container_of(timer, struct retry_store, pause));
 }
 
-void retry_store_change(struct retry_store *store, uint64_t ordinal) {
+void retry_store_mark_changed(struct retry_store *store, uint64_t ordinal) {
     (void)broker_ordinal_set_add(&store->changed, ordinal);
-    run_later(store);
+    flush_schedule(store);
 }
 
 // OPENING AND CLOSING
@@ -213,7 +213,7 @@ void retry_store_change(struct retry_store *store, uint64_t ordinal) {
 // the next owner of the topic does not replay the log, which is deleted in the background.
 #define VOID_LOG "geminga.voidRetries"
 
-static bool is_void(const struct broker_subscription *subscription) {
+static bool is_log_discarded(const struct broker_subscription *subscription) {
     int64_t id = 0;
     return managed_cursor_number(subscription->cursor, VOID_LOG, &id) &&
            id == broker_side_log_id(subscription->topic, name_of(subscription));
@@ -224,9 +224,9 @@ void retry_store_open(struct retry_store *store, struct broker_subscription *sub
     const struct broker_side_log_options options = {
         .context = store, .record = on_record, .ready = on_ready};
     *store = (struct retry_store){.events = events, .subscription = subscription, .table = table};
-    rt_flush_init(&store->run, store_run, "broker.retry_store");
+    rt_flush_init(&store->run, on_flush, "broker.retry_store");
     rt_timer_init(&store->pause, subscription->topic->loop, pause_fire, "broker.retry_store");
-    if (is_void(subscription)) retry_store_delete(subscription);
+    if (is_log_discarded(subscription)) retry_store_delete(subscription);
     store->log = broker_side_log_open(subscription->topic, name_of(subscription), &options);
 }
 

@@ -45,6 +45,6 @@ void retry_store_close(struct retry_store *store);
 // Deletes the log of a subscription whose store is not open.
 void retry_store_delete(const struct broker_subscription *subscription);
 // Marks the item of this entry for storing.
-void retry_store_change(struct retry_store *store, uint64_t ordinal);
+void retry_store_mark_changed(struct retry_store *store, uint64_t ordinal);
 
 #endif

@@ -24,15 +24,15 @@ size_t retry_table_bytes(const struct retry_table *table) {
 
 // ITEMS: open addressing with linear probing
 
-static size_t home_of(const struct retry_table *table, uint64_t ordinal) {
+static size_t home_slot(const struct retry_table *table, uint64_t ordinal) {
     uint64_t hash = ordinal * UINT64_C(0x9e3779b97f4a7c15);
     hash = (hash ^ hash >> 32) * UINT64_C(0xd6e8feb86659fd93);
     return (size_t)(hash >> 32) & (table->capacity - 1);
 }
 
 // Returns the item, or the free place at which it would be added.
-static struct retry_item *place_of(const struct retry_table *table, uint64_t ordinal) {
-    size_t at = home_of(table, ordinal);
+static struct retry_item *slot_of(const struct retry_table *table, uint64_t ordinal) {
+    size_t at = home_slot(table, ordinal);
     while (table->items[at].ordinal && table->items[at].ordinal != ordinal)
         at = (at + 1) & (table->capacity - 1);
     return &table->items[at];
@@ -44,21 +44,21 @@ static void items_resize(struct retry_table *table, size_t capacity) {
     table->items = rt_alloc_zero(capacity, sizeof(*table->items));
     table->capacity = capacity;
     for (size_t i = 0; i < old_capacity; i++) {
-        if (old[i].ordinal) *place_of(table, old[i].ordinal) = old[i];
+        if (old[i].ordinal) *slot_of(table, old[i].ordinal) = old[i];
     }
     rt_free(old);
 }
 
 struct retry_item *retry_table_find(const struct retry_table *table, uint64_t ordinal) {
-    return broker_ordinal_set_has(&table->known, ordinal) ? place_of(table, ordinal) : NULL;
+    return broker_ordinal_set_has(&table->known, ordinal) ? slot_of(table, ordinal) : NULL;
 }
 
-struct retry_item *retry_table_get(struct retry_table *table, uint64_t ordinal) {
+struct retry_item *retry_table_get_or_add(struct retry_table *table, uint64_t ordinal) {
     assert(ordinal && ordinal <= RETRY_ORDINAL_MAX);
-    if (!broker_ordinal_set_add(&table->known, ordinal)) return place_of(table, ordinal);
+    if (!broker_ordinal_set_add(&table->known, ordinal)) return slot_of(table, ordinal);
     if (table->known.count > table->capacity / 4 * 3)
         items_resize(table, table->capacity ? 2 * table->capacity : CAPACITY_FIRST);
-    struct retry_item *item = place_of(table, ordinal);
+    struct retry_item *item = slot_of(table, ordinal);
     *item = (struct retry_item){.ordinal = ordinal & RETRY_ORDINAL_MAX};
     return item;
 }
@@ -69,9 +69,9 @@ static void heap_compact(struct retry_table *table);
 void retry_table_remove(struct retry_table *table, uint64_t ordinal) {
     if (!broker_ordinal_set_remove(&table->known, ordinal)) return;
     if (!table->known.count) return retry_table_clear(table);
-    size_t mask = table->capacity - 1, gap = (size_t)(place_of(table, ordinal) - table->items);
+    size_t mask = table->capacity - 1, gap = (size_t)(slot_of(table, ordinal) - table->items);
     for (size_t at = (gap + 1) & mask; table->items[at].ordinal; at = (at + 1) & mask) {
-        size_t home = home_of(table, table->items[at].ordinal);
+        size_t home = home_slot(table, table->items[at].ordinal);
         if (((at - home) & mask) < ((at - gap) & mask)) continue;
         table->items[gap] = table->items[at];
         gap = at;
@@ -95,7 +95,7 @@ static const struct rt_pqueue_order order = {.item_size = sizeof(struct retry_du
 
 static bool is_current(const struct retry_table *table, const struct retry_due *due) {
     if (!broker_ordinal_set_has(&table->kept, due->ordinal)) return false;
-    const struct retry_item *item = place_of(table, due->ordinal);
+    const struct retry_item *item = slot_of(table, due->ordinal);
     return item->due_ms == due->at_ms && !item->is_unstored && !item->is_dead;
 }
 

@@ -43,7 +43,8 @@ void retry_table_clear(struct retry_table *table);  // also frees its memory
 
 // A pointer to an item is valid until an item is added or removed.
 struct retry_item *retry_table_find(const struct retry_table *table, uint64_t ordinal);
-struct retry_item *retry_table_get(struct retry_table *table, uint64_t ordinal);  // adds a new one
+struct retry_item *retry_table_get_or_add(struct retry_table *table,
+                                          uint64_t ordinal);           // adds a new one
 void retry_table_remove(struct retry_table *table, uint64_t ordinal);  // if there is such an item
 
 // Keeps the entry back until it is due.

@@ -50,16 +50,17 @@ static inline bool retrying_keeps_order(const struct retrying *self) {
 // suspects.c: finds the entry that kills consumers
 void retry_suspects_init(struct retrying *self);
 void retry_suspects_fini(struct retrying *self);
-void retry_suspects_depart(struct retrying *self, struct broker_consumer *consumer);
+void retry_suspects_on_consumer_gone(struct retrying *self, struct broker_consumer *consumer);
 // Called when an application has died with the entry while its consumer still serves others.
 // Returns true if that counts as a failure; otherwise the entry becomes a suspect.
-bool retry_suspects_convict(struct retrying *self, const struct broker_returned *returned);
+bool retry_suspects_blame_crash(struct retrying *self, const struct broker_returned *returned);
 // Called before a suspect is dispatched. Returns false if it has to wait; it is then brought back
 // later.
 bool retry_suspects_admit(struct retrying *self, const struct retry_item *item);
-void retry_suspects_sent(struct retrying *self, struct broker_consumer *consumer, uint64_t ordinal);
+void retry_suspects_on_send(struct retrying *self, struct broker_consumer *consumer,
+                            uint64_t ordinal);
 // Ends the trials that are over. Runs before each dispatch.
-void retry_suspects_look(struct retrying *self);
+void retry_suspects_check_trials(struct retrying *self);
 
 // failures.c: counts failures, and brings entries back when they are due
 void retry_failures_init(struct retrying *self);
@@ -67,7 +68,7 @@ void retry_failures_init(struct retrying *self);
 // back.
 void retry_failures_fini(struct retrying *self, bool releases);
 // Counts a failure of an entry that is no longer pending, and keeps the entry back.
-void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause);
+void retry_record_failure(struct retrying *self, uint64_t ordinal, enum retry_cause cause);
 // Called when the subscription has new items. Arms the sweep, which removes them some time after
 // they are acknowledged.
 void retry_sweep_arm(struct retrying *self);

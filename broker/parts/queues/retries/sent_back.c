@@ -11,7 +11,7 @@ static bool is_replicator_of(const struct broker_subscription *cursor, struct rt
     if (!broker_subscription_is_reserved(cursor->topic->topics, rt_bytes_of(cursor->name)))
         return false;
     const struct broker_subscription *addressee = broker_topic_subscription(cursor->topic, name);
-    return addressee && replication_position_travels(addressee);
+    return addressee && replication_position_is_replicated(addressee);
 }
 
 // Returns whether this is a shadow topic and the entry is a letter that was sent back to its

@@ -43,7 +43,7 @@ static void trial_end(struct trial *trial) {
     struct broker_subscription *subscription = trial->retrying->subscription;
     broker_consumer_release(trial->consumer);
     if (!trial->is_sent && subscription->type == BROKER_SUB_SHARED)
-        broker_subscription_due(subscription, trial->ordinal);
+        broker_subscription_mark_due(subscription, trial->ordinal);
     rt_timer_cancel(&trial->timeout);
     rt_list_remove(&trial->link);
     rt_free(trial);
@@ -51,15 +51,16 @@ static void trial_end(struct trial *trial) {
 
 // Clears the suspicion of an entry. That is not stored: the next owner of the topic tests the
 // remaining entries again.
-static void acquit(struct retrying *self, uint64_t ordinal) {
+static void suspect_clear(struct retrying *self, uint64_t ordinal) {
     struct retry_item *item = retry_table_find(&self->table, ordinal);
     if (item) item->is_suspect = false;
 }
 
-static void unproven_acquit(struct retrying *self) {
+static void unproven_suspects_clear(struct retrying *self) {
     struct broker_ordinal_set *unproven = &self->suspects.unproven;
     uint64_t ordinal = broker_ordinal_set_next(unproven, 1);
-    for (; ordinal; ordinal = broker_ordinal_set_next(unproven, ordinal + 1)) acquit(self, ordinal);
+    for (; ordinal; ordinal = broker_ordinal_set_next(unproven, ordinal + 1))
+        suspect_clear(self, ordinal);
     broker_ordinal_set_clear(unproven);
 }
 
@@ -71,8 +72,8 @@ static void timeout_start(struct trial *trial) {
 static void timeout_fire(struct rt_timer *timer) {
     struct trial *trial = rt_container_of(timer, struct trial, timeout);
     if (trial->consumer->unacked < trial->unacked) return timeout_start(trial);
-    unproven_acquit(trial->retrying);
-    acquit(trial->retrying, trial->ordinal);
+    unproven_suspects_clear(trial->retrying);
+    suspect_clear(trial->retrying, trial->ordinal);
     trial_end(trial);
 }
 
@@ -111,8 +112,8 @@ bool retry_suspects_admit(struct retrying *self, const struct retry_item *item) 
 }
 
 // While the chunks of a suspect were read, their consumer may have been reserved for another one.
-void retry_suspects_sent(struct retrying *self, struct broker_consumer *consumer,
-                         uint64_t ordinal) {
+void retry_suspects_on_send(struct retrying *self, struct broker_consumer *consumer,
+                            uint64_t ordinal) {
     struct trial *trial = trial_find(self, consumer);
     if (trial && trial->is_sent) return;
     if (trial) trial_end(trial);
@@ -138,7 +139,7 @@ static bool is_pending_at(const struct broker_consumer *consumer, uint64_t ordin
     return pending && pending->consumer == consumer;
 }
 
-void retry_suspects_look(struct retrying *self) {
+void retry_suspects_check_trials(struct retrying *self) {
     rt_list_each_safe (node, &self->suspects.trials) {
         struct trial *trial = trial_of(node);
         struct broker_consumer *idle = trial->is_sent ? NULL : idle_consumer(trial);
@@ -158,12 +159,12 @@ static void involved_trim(struct retrying *self) {
         (void)broker_ordinal_set_remove(involved, ordinal);
 }
 
-static void accuse(struct retrying *self, uint64_t ordinal) {
-    struct retry_item *item = retry_table_get(&self->table, ordinal);
+static void suspect_mark(struct retrying *self, uint64_t ordinal) {
+    struct retry_item *item = retry_table_get_or_add(&self->table, ordinal);
     if (item->is_suspect) return;
     item->is_suspect = true;
     (void)broker_ordinal_set_add(&self->suspects.unproven, ordinal);
-    retry_store_change(&self->store, ordinal);
+    retry_store_mark_changed(&self->store, ordinal);
     retry_sweep_arm(self);
 }
 
@@ -172,7 +173,7 @@ static bool is_same_message(const struct retrying *self, uint64_t a, uint64_t b)
     return message ? message == broker_chunked_of(self->subscription, b) : a == b;
 }
 
-static void oldest_accuse(struct retrying *self, const struct broker_consumer *consumer) {
+static void oldest_mark_suspect(struct retrying *self, const struct broker_consumer *consumer) {
     struct retry_suspects *suspects = &self->suspects;
     const struct broker_pending *pending = consumer->held;
     while (pending->after) pending = pending->after;
@@ -182,12 +183,12 @@ static void oldest_accuse(struct retrying *self, const struct broker_consumer *c
     suspects->window = window < WINDOW_MAX ? window : WINDOW_MAX;
     for (uint32_t i = 0; pending; pending = pending->before) {
         (void)broker_ordinal_set_add(&suspects->involved, pending->ordinal);
-        if (i < suspects->window) accuse(self, pending->ordinal);
+        if (i < suspects->window) suspect_mark(self, pending->ordinal);
         i += pending->before && !is_same_message(self, pending->ordinal, pending->before->ordinal);
     }
 }
 
-void retry_suspects_depart(struct retrying *self, struct broker_consumer *consumer) {
+void retry_suspects_on_consumer_gone(struct retrying *self, struct broker_consumer *consumer) {
     struct trial *trial = trial_find(self, consumer);
     const struct broker_pending *held = consumer->held;
     bool was_alone = trial && trial->is_sent;
@@ -195,16 +196,16 @@ void retry_suspects_depart(struct retrying *self, struct broker_consumer *consum
         was_alone = is_same_message(self, trial->ordinal, other->ordinal);
     if (trial) trial_end(trial);
     if (!consumer->is_lost || !held || !self->settings.suspect_timeout_ms) return;
-    if (!was_alone) return oldest_accuse(self, consumer);
+    if (!was_alone) return oldest_mark_suspect(self, consumer);
     self->suspects.killed = consumer;
-    unproven_acquit(self);
+    unproven_suspects_clear(self);
 }
 
-bool retry_suspects_convict(struct retrying *self, const struct broker_returned *returned) {
+bool retry_suspects_blame_crash(struct retrying *self, const struct broker_returned *returned) {
     const struct trial *trial = trial_find(self, returned->consumer);
     if (trial && trial->is_sent && is_same_message(self, trial->ordinal, returned->ordinal))
         return true;
-    accuse(self, returned->ordinal);
+    suspect_mark(self, returned->ordinal);
     return false;
 }
 

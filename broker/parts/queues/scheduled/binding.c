@@ -22,7 +22,7 @@ static struct rt_bytes stored_target_id(const struct binding *self) {
 static void on_written(struct managed_op *op, rt_err err) {
     struct binding *self = rt_container_of(op, struct binding, op);
     self->is_writing = false;
-    if (!err) binding_look(self);
+    if (!err) binding_resolve(self);
     broker_topic_drop(self->topic);
 }
 
@@ -36,7 +36,7 @@ static void property_write(struct binding *self, const char *id) {
 }
 
 // When the record with this id was made. 0: the id does not tell.
-static int64_t made_ms_of(struct rt_bytes id) {
+static int64_t created_ms_of(struct rt_bytes id) {
     int64_t made_ms;
     return rt_bytes_strip(&id, "made-") && proto_decimal_read(id, &made_ms) ? made_ms : 0;
 }
@@ -45,9 +45,9 @@ static int64_t made_ms_of(struct rt_bytes id) {
 // removes the logs of the partitions, and a successor creates its logs after its record. So an
 // older log means that only the record was lost or made again, as with a new configuration store.
 static bool has_outlived_record(const struct binding *self, const char *log_id) {
-    const int64_t made_ms = made_ms_of(rt_bytes_of(log_id));
-    return !self->found_id.size || made_ms <= made_ms_of(rt_bytes_of(self->own_id)) ||
-           made_ms + CLOCKS_MS < made_ms_of(rt_buf_bytes(&self->found_id));
+    const int64_t made_ms = created_ms_of(rt_bytes_of(log_id));
+    return !self->found_id.size || made_ms <= created_ms_of(rt_bytes_of(self->own_id)) ||
+           made_ms + CLOCKS_MS < created_ms_of(rt_buf_bytes(&self->found_id));
 }
 
 static void on_log_id(void *owner, rt_err err, const char *id) {
@@ -88,20 +88,20 @@ static void on_own_id(void *owner, rt_err err, const char *id) {
     self->query = NULL;
     if (err) return self->changed(self);
     self->own_id = rt_strdup(id);
-    binding_look(self);
+    binding_resolve(self);
 }
 
 // A deletion of the empty target may have listed the staging topics before this one existed.
-static void on_deletion(void *owner, rt_err err, const char *id) {
+static void on_deletion_checked(void *owner, rt_err err, const char *id) {
     struct binding *self = owner;
     (void)id;
     self->query = NULL;
     if (err != RT_ENOTFOUND) return self->changed(self);
     self->has_seen_no_deletion = true;
-    binding_look(self);
+    binding_resolve(self);
 }
 
-void binding_look(struct binding *binding) {
+void binding_resolve(struct binding *binding) {
     struct broker_topic *topic = binding->topic;
     if (binding->query || binding->is_writing || binding->is_closed ||
         binding->state == BINDING_GONE)
@@ -110,7 +110,8 @@ void binding_look(struct binding *binding) {
     if (!binding->own_id)
         binding->query = queue_id_query_start(topic->topics, topic->name.full, on_own_id, binding);
     else if (!binding->has_seen_no_deletion && !stored_target_id(binding).size)
-        binding->query = queue_deletion_query_start(topic->topics, target, on_deletion, binding);
+        binding->query =
+            queue_deletion_query_start(topic->topics, target, on_deletion_checked, binding);
     else
         binding->query = queue_id_query_start(topic->topics, target, on_target_id, binding);
 }

@@ -34,7 +34,7 @@ struct binding {
 void binding_init(struct binding *binding, struct broker_topic *topic);
 // Looks the target up in the metadata service, unless a lookup is under way. An error leaves the
 // state as it is.
-void binding_look(struct binding *binding);
+void binding_resolve(struct binding *binding);
 void binding_close(struct binding *binding);  // `changed` is not called any more
 void binding_fini(struct binding *binding);
 

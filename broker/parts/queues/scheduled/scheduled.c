@@ -57,11 +57,11 @@ static struct broker_subscription *subscription_of(const struct scheduled *self)
     return broker_topic_subscription(self->part.topic, RT_BYTES_LITERAL(BROKER_DELAYS_CURSOR));
 }
 
-static void run_later(struct scheduled *self) {
+static void flush_schedule(struct scheduled *self) {
     rt_flush_later(self->part.topic->loop, &self->flush);
 }
 
-static uint64_t last_of(const struct broker_topic *topic) {
+static uint64_t last_ordinal_of(const struct broker_topic *topic) {
     return broker_ledger_list_last(managed_ledger_spans(topic->log));
 }
 
@@ -71,9 +71,9 @@ uint64_t broker_scheduled_count(const struct broker_topic *topic) {
     return subscription ? broker_subscription_backlog(subscription) : 0;
 }
 
-static const char *trouble_of(const struct scheduled *self) {
+static const char *stall_reason(const struct scheduled *self) {
     if (self->binding.state == BINDING_MISSING) return "the topic does not exist";
-    const char *trouble = self->transfer ? queue_transfer_trouble(self->transfer) : "";
+    const char *trouble = self->transfer ? queue_transfer_stall_reason(self->transfer) : "";
     if (*trouble || !(self->unread || managed_ledger_absence(self->part.topic->log)))
         return trouble;
     return "some entries cannot be read from storage";
@@ -95,17 +95,17 @@ static bool sweep_removes(struct queue_sweeper_owner *owner, const struct manage
 }
 
 static void scan_begin(struct scheduled *self) {
-    self->scan_end = last_of(self->part.topic);
+    self->scan_end = last_ordinal_of(self->part.topic);
     queue_sweeper_rewind(self->sweeper);
     queue_sweeper_wake(self->sweeper);
-    run_later(self);
+    flush_schedule(self);
 }
 
-static void recipient_due(struct broker_delay_recipient *recipient) {
-    run_later(rt_container_of(recipient, struct scheduled, recipient));
+static void on_delays_due(struct broker_delay_recipient *recipient) {
+    flush_schedule(rt_container_of(recipient, struct scheduled, recipient));
 }
 
-static void recipient_lost(struct broker_delay_recipient *recipient) {
+static void on_delay_index_lost(struct broker_delay_recipient *recipient) {
     struct scheduled *self = rt_container_of(recipient, struct scheduled, recipient);
     if (self->sweeper) scan_begin(self);
 }
@@ -139,13 +139,13 @@ static void move_prepare(struct queue_transfer_owner *owner, const struct manage
     edit->removes_delay = true;
 }
 
-static void move_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
-                       const struct client_id *id) {
+static void on_move_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
+                          const struct client_id *id) {
     struct scheduled *self = rt_container_of(owner, struct scheduled, moving);
     (void)ordinal;
     if (!id) return;
     self->moved++;
-    broker_subscription_note_consumed(subscription_of(self));
+    broker_subscription_record_consumed(subscription_of(self));
 }
 
 static void moving_begin(struct scheduled *self, struct broker_subscription *subscription) {
@@ -199,7 +199,7 @@ static bool is_missing_for_good(struct scheduled *self) {
     const struct broker_topic *topic = self->part.topic;
     const uint64_t now_ns = rt_loop_now(topic->loop);
     const bool has_messages =
-        subscription_of(self) ? broker_scheduled_count(topic) : last_of(topic);
+        subscription_of(self) ? broker_scheduled_count(topic) : last_ordinal_of(topic);
     if (self->binding.state != BINDING_MISSING || has_messages) {
         self->missing_since_ns = 0;
         return false;
@@ -216,7 +216,7 @@ static void on_subscribed(struct broker_wait *wait, rt_err err) {
     self->is_subscribing = false;
     if (!err && self->part.topic->state == BROKER_TOPIC_READY) {
         broker_topic_admit(self->part.topic);
-        run_later(self);
+        flush_schedule(self);
     }
 }
 
@@ -230,7 +230,7 @@ static void subscription_create(struct scheduled *self) {
                            &self->subscribing);
 }
 
-static void flush_run(struct rt_flush *flush) {
+static void on_flush(struct rt_flush *flush) {
     struct scheduled *self = rt_container_of(flush, struct scheduled, flush);
     struct broker_subscription *subscription = subscription_of(self);
     if (self->part.topic->state != BROKER_TOPIC_READY || self->delaying->is_loading) return;
@@ -246,30 +246,30 @@ static void flush_run(struct rt_flush *flush) {
 }
 
 static void poll_fire(struct rt_timer *timer) {
-    run_later(rt_container_of(timer, struct scheduled, poll));
+    flush_schedule(rt_container_of(timer, struct scheduled, poll));
 }
 
 // Visits the target while messages wait for it, so that it is not deleted as unused.
-static void look_fire(struct rt_timer *timer) {
+static void recheck_fire(struct rt_timer *timer) {
     struct scheduled *self = rt_container_of(timer, struct scheduled, look);
     if (self->transfer && broker_scheduled_count(self->part.topic))
-        queue_transfer_visit(self->transfer);
+        queue_transfer_probe_target(self->transfer);
     if (self->transfer && !self->scan_end) unread_retry(self);
-    binding_look(&self->binding);
+    binding_resolve(&self->binding);
 }
 
-static void binding_changed(struct binding *binding) {
+static void on_binding_changed(struct binding *binding) {
     struct scheduled *self = rt_container_of(binding, struct scheduled, binding);
     if (!binding->target_id) moving_end(self);
     bool is_well = binding->state == BINDING_BOUND &&
-                   !(self->transfer && *queue_transfer_trouble(self->transfer));
+                   !(self->transfer && *queue_transfer_stall_reason(self->transfer));
     uint64_t wait_s = self->part.topic->settings.idle_s / 3;
     if (wait_s > LOOK_S) wait_s = LOOK_S;
     if (!is_well || !wait_s || !self->has_looked) wait_s = RECHECK_S;
     self->has_looked = true;
     rt_timer_after(&self->look, wait_s * RT_NS_PER_S);
     broker_topic_admit(self->part.topic);
-    run_later(self);
+    flush_schedule(self);
 }
 
 // LIFE
@@ -279,24 +279,24 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (!broker_name_holds_delays(&topic->name) || managed_ledger_is_shadow(topic->log)) return;
     struct scheduled *self = RT_NEW(struct scheduled);
     broker_part_add(topic, &self->part, &broker_part_scheduled);
-    self->binding.changed = binding_changed;
+    self->binding.changed = on_binding_changed;
     binding_init(&self->binding, topic);
-    self->recipient = (struct broker_delay_recipient){recipient_due, recipient_lost};
+    self->recipient = (struct broker_delay_recipient){on_delays_due, on_delay_index_lost};
     self->sweeping = (struct queue_sweeper_owner){
         .kind = &broker_part_scheduled, .removes = sweep_removes, .skips = sweep_skips};
-    self->moving = (struct queue_transfer_owner){move_prepare, move_ended, move_next};
-    rt_flush_init(&self->flush, flush_run, "broker.scheduled");
-    rt_timer_init(&self->look, topic->loop, look_fire, "broker.scheduled_look");
+    self->moving = (struct queue_transfer_owner){move_prepare, on_move_ended, move_next};
+    rt_flush_init(&self->flush, on_flush, "broker.scheduled");
+    rt_timer_init(&self->look, topic->loop, recheck_fire, "broker.scheduled_look");
     rt_timer_init(&self->poll, topic->loop, poll_fire, "broker.scheduled_poll");
-    queue_staging_enlist(topic);
+    queue_staging_register(topic);
 }
 
 static void on_settings_change(struct broker_topic *topic) {
     struct scheduled *self = scheduled_of(topic);
     if (!self) return;
     if (!self->delaying) self->delaying = broker_delaying_take_over(topic, &self->recipient);
-    binding_look(&self->binding);
-    run_later(self);
+    binding_resolve(&self->binding);
+    flush_schedule(self);
 }
 
 static void on_dispatch_wake(struct broker_part *part) {
@@ -304,29 +304,29 @@ static void on_dispatch_wake(struct broker_part *part) {
     if (self->sweeper)
         queue_sweeper_wake(self->sweeper);
     else if (self->delaying)
-        run_later(self);
+        flush_schedule(self);
 }
 
 // Returns NULL unless it is the subscription of a staging topic.
-static struct scheduled *scheduled_behind(const struct broker_subscription *subscription) {
+static struct scheduled *scheduled_of_subscription(const struct broker_subscription *subscription) {
     struct scheduled *self = scheduled_of(subscription->topic);
     return self && subscription_of(self) == subscription ? self : NULL;
 }
 
 static void on_cursor_reset(struct broker_subscription *subscription) {
-    struct scheduled *self = scheduled_behind(subscription);
+    struct scheduled *self = scheduled_of_subscription(subscription);
     if (!self) return;
     moving_end(self);
-    run_later(self);
+    flush_schedule(self);
 }
 
 // A new subscription would move the messages again that are not trimmed yet.
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
-    struct scheduled *self = scheduled_behind(subscription);
+    struct scheduled *self = scheduled_of_subscription(subscription);
     if (!self || !subscription->cursor) return;
     moving_end(self);
     self->is_abandoned = deletes;
-    run_later(self);
+    flush_schedule(self);
 }
 
 static void on_topic_close(struct broker_part *part, bool deletes) {
@@ -376,7 +376,7 @@ static bool get_blocked_reason(const struct broker_part *part,
     const struct scheduled *self = scheduled_of_part(part);
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVE_STUCK,
                                           .count = broker_subscription_backlog(subscription),
-                                          .detail = trouble_of(self)};
+                                          .detail = stall_reason(self)};
     return subscription == subscription_of(self) && *why->detail;
 }
 
@@ -387,7 +387,7 @@ static void add_stats(const struct broker_part *part,
     if (subscription) return;
     const uint64_t waiting = broker_scheduled_count(part->topic);
     broker_stat_add(stats, BROKER_STAT_SCHEDULED_WAITING, waiting);
-    broker_stat_add(stats, BROKER_STAT_SCHEDULED_STUCK, *trouble_of(self) ? waiting : 0);
+    broker_stat_add(stats, BROKER_STAT_SCHEDULED_STUCK, *stall_reason(self) ? waiting : 0);
     broker_stat_add(stats, BROKER_STAT_SCHEDULED_DELIVERED, self->moved);
 }
 

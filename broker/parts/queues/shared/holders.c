@@ -36,7 +36,7 @@ static bool has_mover(const struct broker_subscription *subscription) {
 
 // THE MARK
 
-static bool is_marked(const struct managed_cursor *cursor) {
+static bool has_holder_mark(const struct managed_cursor *cursor) {
     size_t count = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
     for (size_t i = 0; i < count; i++) {
@@ -45,7 +45,7 @@ static bool is_marked(const struct managed_cursor *cursor) {
     return false;
 }
 
-static void mark(struct managed_cursor *cursor) {
+static void holder_mark(struct managed_cursor *cursor) {
     size_t count = 0;
     const struct proto_ml_number *old = managed_cursor_position_properties(cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
@@ -58,7 +58,7 @@ static void mark(struct managed_cursor *cursor) {
 // The cursor is marked a moment after the first letter is stored, so the usual name counts even
 // without the mark.
 bool queue_holds_letters(const struct broker_subscription *subscription) {
-    return subscription->cursor && (is_marked(subscription->cursor) ||
+    return subscription->cursor && (has_holder_mark(subscription->cursor) ||
                                     rt_bytes_equal(rt_bytes_of(subscription->name),
                                                    queue_dead_letters_holder(subscription->topic)));
 }
@@ -77,13 +77,13 @@ static void before_producer_add(struct broker_topic *topic,
     if (!name.size || !rt_bytes_starts_with(producer->name, prefix)) return;
     struct broker_subscription *holder = broker_topic_subscription(topic, name);
     if (!holder || !holder->cursor) return;
-    if (!is_marked(holder->cursor)) mark(holder->cursor);
+    if (!has_holder_mark(holder->cursor)) holder_mark(holder->cursor);
     if (topic->settings.replicates) broker_subscription_replicate_again(holder);
 }
 
 // Stores the topic as an origin of its dead-letter topic, which may hold letters that an earlier
 // release has stored without their origin.
-static void route_note(const struct broker_topic *topic) {
+static void dlq_origin_record(const struct broker_topic *topic) {
     struct rt_buf target = {0};
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
     if (!auth || !broker_auth_authorizes(auth) || !topic->name.is_persistent ||
@@ -91,17 +91,17 @@ static void route_note(const struct broker_topic *topic) {
         broker_name_is_system(&topic->name))
         return;
     if (!queue_dead_letters_name(topic, NULL, RT_BYTES_LITERAL(""), &target))
-        (void)queue_origins_note(topic, rt_buf_bytes(&target));
+        (void)queue_origins_record(topic, rt_buf_bytes(&target));
     rt_buf_fini(&target);
 }
 
 // Replicates the subscriptions that hold dead letters: other clusters get the letters, and would
 // not retain them otherwise.
 static void on_settings_change(struct broker_topic *topic) {
-    route_note(topic);
+    dlq_origin_record(topic);
     struct broker_subscription *each = topic->settings.replicates ? topic->subscriptions : NULL;
     for (; each; each = each->hh.next) {
-        if (each->cursor && is_marked(each->cursor)) broker_subscription_replicate(each);
+        if (each->cursor && has_holder_mark(each->cursor)) broker_subscription_replicate(each);
     }
 }
 

@@ -80,16 +80,16 @@ static struct queue_move *move_of(struct rt_list *node) {
     return rt_container_of(node, struct queue_move, link);
 }
 
-static void wake(struct queue_mover *self) {
+static void flush_schedule(struct queue_mover *self) {
     rt_flush_later(self->loop, &self->flush);
 }
 
-static void on_memory(struct rt_account_wait *wait) {
-    wake(rt_container_of(wait, struct queue_mover, memory_wait));
+static void on_memory_available(struct rt_account_wait *wait) {
+    flush_schedule(rt_container_of(wait, struct queue_mover, memory_wait));
 }
 
-static void on_origins(struct broker_origins_wait *wait) {
-    wake(rt_container_of(wait, struct queue_mover, origins_wait));
+static void on_origins_changed(struct broker_origins_wait *wait) {
+    flush_schedule(rt_container_of(wait, struct queue_mover, origins_wait));
 }
 
 static bool has_moves(const struct queue_mover *self) {
@@ -164,7 +164,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     self->is_reading = false;
     if (self->owner) entries_accept(self, read, err);
     managed_read_fini(read);
-    wake(self);
+    flush_schedule(self);
     broker_topic_drop(self->link.topic);
 }
 
@@ -185,13 +185,13 @@ static unsigned ordinals_collect(const struct queue_mover *self, uint64_t ordina
     return count;
 }
 
-static void given_take(struct queue_mover *self) {
+static void inline_moves_enqueue(struct queue_mover *self) {
     while (!rt_list_is_empty(&self->waiting) && self->window_count < WINDOW_COUNT &&
            self->window_bytes < WINDOW_BYTES && move_of(self->waiting.next)->entry.size) {
         const struct queue_move *move = move_of(self->waiting.next);
         flight_add(self, &(struct managed_entry){move->ordinal, move->order, move->entry});
     }
-    wake(self);
+    flush_schedule(self);
 }
 
 // While the target is away or memory is scarce, the mover keeps as few entries as it can.
@@ -203,11 +203,11 @@ static void read_more(struct queue_mover *self) {
     if (self->window_count + READ_COUNT > WINDOW_COUNT || self->window_bytes >= WINDOW_BYTES)
         return;
     if (rt_list_is_empty(&self->waiting) || (is_frugal && self->window_count)) return;
-    if (move_of(self->waiting.next)->entry.size) return given_take(self);
+    if (move_of(self->waiting.next)->entry.size) return inline_moves_enqueue(self);
     unsigned count = ordinals_collect(self, ordinals);
     if (broker_topic_lacks_memory(self->link.topic, ordinals[0]))
         return rt_account_await_memory(self->link.topic->account, self->loop, &self->memory_wait,
-                                       on_memory);
+                                       on_memory_available);
     self->is_reading = true;
     self->read = (struct managed_read){.size_max = READ_BYTES};
     broker_topic_hold(self->link.topic);
@@ -222,7 +222,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
     struct queue_mover *self = flight->mover;
     self->in_flight--;
     flight->state = result ? FLIGHT_UNSENT : FLIGHT_OVER;
-    wake(self);
+    flush_schedule(self);
     if (result) {
         self->sent = &self->window;
         return mover_link_fail(&self->link, client_result_text(result));
@@ -230,7 +230,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
     flight->id = *id;
     self->progress_ns = rt_loop_now(self->loop);
     if (self->in_flight_max < WINDOW_COUNT) self->in_flight_max++;
-    mover_link_recover(&self->link);
+    mover_link_clear_failures(&self->link);
 }
 
 static struct mover_series series_of(const struct queue_mover *self,
@@ -252,7 +252,7 @@ static bool routing_check(struct queue_mover *self, const struct flight *flight)
     if (mover_routing_equal(self->routing, wanted) || (flight->move->may_be_stored && is_possible))
         return true;
     if (self->window.next != &flight->link) {
-        if (!self->in_flight) wake(self);  // the flights before it complete in this turn
+        if (!self->in_flight) flush_schedule(self);  // the flights before it complete in this turn
         return false;
     }
     self->is_rerouting = true;
@@ -267,7 +267,7 @@ void queue_mover_route(struct queue_mover *mover, struct queue_routing routing) 
     assert(mover->is_rerouting || !has_moves(mover));
     mover->is_rerouting = false;
     mover->routing = routing;
-    wake(mover);
+    flush_schedule(mover);
 }
 
 static uint32_t partition_of(const struct queue_mover *self, const struct queue_move *move,
@@ -294,9 +294,9 @@ static void unsendable_report(struct queue_mover *self, const struct flight *fli
     mover_link_fail(&self->link, text);
 }
 
-static bool origin_note(const struct broker_auth *auth, struct rt_bytes source,
-                        struct rt_bytes target) {
-    return broker_origin_note(auth, source, target, false);
+static bool origin_record(const struct broker_auth *auth, struct rt_bytes source,
+                          struct rt_bytes target) {
+    return broker_origin_record(auth, source, target, false);
 }
 
 // Whether `holds` is true for the topic, and for the topic whose messages it shows.
@@ -317,8 +317,8 @@ static bool holds_for_sources(const struct broker_topic *topic, struct rt_bytes 
     return result;
 }
 
-bool queue_origins_note(const struct broker_topic *topic, struct rt_bytes target) {
-    return holds_for_sources(topic, target, origin_note);
+bool queue_origins_record(const struct broker_topic *topic, struct rt_bytes target) {
+    return holds_for_sources(topic, target, origin_record);
 }
 
 static bool target_needs_denials(const struct queue_mover *self) {
@@ -326,7 +326,7 @@ static bool target_needs_denials(const struct queue_mover *self) {
 }
 
 // Returns whether each Deny of Read on the topic, also a later one, holds for the target.
-static bool target_clear(struct queue_mover *self, const struct flight *flight) {
+static bool target_denials_check(struct queue_mover *self, const struct flight *flight) {
     const struct broker_topic *topic = self->link.topic;
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
     const struct rt_bytes target = rt_bytes_of(self->link.target);
@@ -335,13 +335,13 @@ static bool target_clear(struct queue_mover *self, const struct flight *flight) 
     if (generation && generation == self->cleared_generation) return true;
     if (!holds_for_sources(topic, target, broker_copy_keeps_denials)) {
         unsendable_report(self, flight, "the target lacks a Deny of Read that this topic has");
-    } else if (queue_origins_note(topic, target)) {
+    } else if (queue_origins_record(topic, target)) {
         self->cleared_generation = generation;
         return true;
     } else if (rt_loop_now(self->loop) - self->progress_ns > TIMEOUT_S * RT_NS_PER_S) {
         unsendable_report(self, flight, "its origin is not stored in the metadata yet");
     } else {
-        broker_origins_await(auth, &self->origins_wait, on_origins);
+        broker_origins_await(auth, &self->origins_wait, on_origins_changed);
     }
     return false;
 }
@@ -402,7 +402,7 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
         mover_link_open(link, series);
         return false;
     }
-    if (!routing_check(self, flight) || !target_clear(self, flight)) return false;
+    if (!routing_check(self, flight) || !target_denials_check(self, flight)) return false;
     const char *why = "it cannot be decoded";
     if (!broker_entry_facts(rt_slice_bytes(flight->entry.payload), &facts)) {
         struct rt_bytes own = queue_entry_field(&facts, PROTO_METADATA_SCHEMA_VERSION);
@@ -442,7 +442,7 @@ static void maybe_free(struct queue_mover *self) {
     rt_free(self);
 }
 
-static void flush_run(struct rt_flush *flush) {
+static void on_flush(struct rt_flush *flush) {
     struct queue_mover *self = rt_container_of(flush, struct queue_mover, flush);
     if (!self->owner) return maybe_free(self);
     if (self->link.topic->state == BROKER_TOPIC_CLOSING) return;
@@ -452,16 +452,16 @@ static void flush_run(struct rt_flush *flush) {
     self->is_visiting &= !has_moves(self);
     if (has_moves(self)) return read_more(self);
     if (self->is_visiting && self->link.state == MOVER_OPEN) mover_link_close(&self->link);
-    mover_link_recover(&self->link);
+    mover_link_clear_failures(&self->link);
     if (self->link.state != MOVER_CLOSED) rt_timer_after(&self->idle, IDLE_S * RT_NS_PER_S);
 }
 
-static void link_changed(struct mover_link *link) {
-    wake(rt_container_of(link, struct queue_mover, link));
+static void on_link_changed(struct mover_link *link) {
+    flush_schedule(rt_container_of(link, struct queue_mover, link));
 }
 
 static void read_again_fire(struct rt_timer *timer) {
-    wake(rt_container_of(timer, struct queue_mover, read_again));
+    flush_schedule(rt_container_of(timer, struct queue_mover, read_again));
 }
 
 // The last letters may have created a deleted target again, just before its origins were removed.
@@ -469,7 +469,7 @@ static void idle_fire(struct rt_timer *timer) {
     struct queue_mover *self = rt_container_of(timer, struct queue_mover, idle);
     if (has_moves(self)) return;
     if (target_needs_denials(self) && self->link.state == MOVER_OPEN)
-        (void)queue_origins_note(self->link.topic, rt_bytes_of(self->link.target));
+        (void)queue_origins_record(self->link.topic, rt_bytes_of(self->link.target));
     mover_link_close(&self->link);
 }
 
@@ -492,7 +492,7 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
             options->subscription.size ? rt_arena_text(&self->texts, options->subscription) : NULL,
         .deduplicates = options->deduplicates,
         .uses_mark = options->uses_mark,
-        .changed = link_changed};
+        .changed = on_link_changed};
     mover_link_init(&self->link);
     rt_list_init(&self->waiting);
     rt_list_init(&self->window);
@@ -500,7 +500,7 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
     self->in_flight_max = 1;
     rt_timer_init(&self->read_again, self->loop, read_again_fire, "broker.mover_read");
     rt_timer_init(&self->idle, self->loop, idle_fire, "broker.mover_idle");
-    rt_flush_init(&self->flush, flush_run, "broker.mover");
+    rt_flush_init(&self->flush, on_flush, "broker.mover");
     return self;
 }
 
@@ -508,10 +508,10 @@ void queue_mover_add(struct queue_mover *mover, struct queue_move *move) {
     assert(mover->owner && (move->ordinal || move->entry.size));
     if (!has_moves(mover)) mover->progress_ns = rt_loop_now(mover->loop);
     rt_list_push_back(&mover->waiting, &move->link);
-    wake(mover);
+    flush_schedule(mover);
 }
 
-void queue_mover_visit(struct queue_mover *mover) {
+void queue_mover_probe_target(struct queue_mover *mover) {
     if (has_moves(mover) || mover->link.state != MOVER_CLOSED) return;
     mover->is_visiting = true;
     mover_link_open(&mover->link, mover->link.series);
@@ -526,7 +526,7 @@ void queue_mover_close(struct queue_mover *mover) {
     mover_link_end(&mover->link);
     while (!rt_list_is_empty(&mover->window)) flight_free(mover, flight_of(mover->window.next));
     rt_list_init(&mover->waiting);
-    wake(mover);
+    flush_schedule(mover);
 }
 
 // QUERIES
@@ -535,13 +535,13 @@ const char *queue_mover_target(const struct queue_mover *mover) {
     return mover->link.target;
 }
 
-const char *queue_mover_trouble(const struct queue_mover *mover) {
+const char *queue_mover_stall_reason(const struct queue_mover *mover) {
     const struct mover_link *link = &mover->link;
     if (!has_moves(mover)) return "";
     if (link->failures >= MOVER_REPORTED_AFTER) return link->trouble;
     if (mover->read_err) return "the next entry cannot be read from storage";
     if (rt_loop_now(mover->loop) - mover->progress_ns < TIMEOUT_S * RT_NS_PER_S) return "";
-    const char *of_client = link->user.remote ? replication_remote_trouble(&link->user) : "";
+    const char *of_client = link->user.remote ? replication_remote_stall_reason(&link->user) : "";
     return *of_client ? of_client : "the target does not answer";
 }
 

@@ -4,8 +4,8 @@
 //
 // Moves are sent and completed in the order in which they were added. A move never fails because of
 // the target: while the target is away or refuses, all moves wait, the mover tries again at least
-// every 5 s, and queue_mover_trouble says why. At most 1,000 entries and about 8 MiB are in memory.
-// The mover has a producer only while there are moves, and for a minute after the last one.
+// every 5 s, and queue_mover_stall_reason says why. At most 1,000 entries and about 8 MiB are in
+// memory. The mover has a producer only while there are moves, and for a minute after the last one.
 //
 // A copy keeps payload, keys, event time, properties and encryption. It gets the version that its
 // schema has at the target, or none if the schema was deleted. It belongs to no transaction and no
@@ -76,7 +76,8 @@ struct queue_mover_owner {
 // Texts are copied.
 struct queue_mover_options {
     // A full name, which may be that of a partitioned topic. The mover writes with the broker's
-    // rights: a name from a setting has to pass queue_target_objection (mover_targets.h) first.
+    // rights: a name from a setting has to pass queue_target_refusal_reason (mover_targets.h)
+    // first.
     struct rt_bytes target;
     // If not NULL, the target is a partition or a topic without partitions, and has this id
     // (topic_id.h). Then the mover creates no topic, and writes to no other one of that name.
@@ -107,18 +108,18 @@ void queue_mover_add(struct queue_mover *mover, struct queue_move *move);
 void queue_mover_route(struct queue_mover *mover, struct queue_routing routing);
 // Connects to the target for a moment, even without moves. For a mover of delays that keeps the
 // target from being deleted as unused.
-void queue_mover_visit(struct queue_mover *mover);
+void queue_mover_probe_target(struct queue_mover *mover);
 // Forgets all moves, of which some may have been stored, and calls the owner no more. The mover
 // frees itself later. Required before the topic ends; only a read under way delays the topic.
 void queue_mover_close(struct queue_mover *mover);
 
 // Requests that the topic be stored as an origin of `target` (broker/auth/origin_notes.h), and
 // returns whether it is one already. A mover of dead letters does that before its first letter.
-bool queue_origins_note(const struct broker_topic *topic, struct rt_bytes target);
+bool queue_origins_record(const struct broker_topic *topic, struct rt_bytes target);
 
 const char *queue_mover_target(const struct queue_mover *mover);
 // Returns why moves do not advance, for operators; "": nothing is wrong. Valid in this turn.
-const char *queue_mover_trouble(const struct queue_mover *mover);
+const char *queue_mover_stall_reason(const struct queue_mover *mover);
 uint64_t queue_mover_failures(const struct queue_mover *mover);  // attempts that have failed
 
 #endif

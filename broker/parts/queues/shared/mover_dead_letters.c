@@ -57,7 +57,7 @@ static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
                      const struct client_id *id) {
     struct outbox *self = rt_container_of(events, struct outbox, events);
     self->stored += id != NULL;
-    if (id) broker_subscription_note_consumed(self->subscription);
+    if (id) broker_subscription_record_consumed(self->subscription);
     rt_list_each (node, &self->instances) {
         struct queue_dead_letters *instance = instance_of(node);
         (void)broker_ordinal_set_remove(&instance->all, ordinal);
@@ -142,8 +142,8 @@ const char *queue_dead_letters_name(const struct broker_topic *topic,
     size_t from = full->size;
     if (given.size) {
         queue_target_complete(&topic->name, given, full);
-        objection = queue_target_objection(&topic->name, rt_bytes_skip(rt_buf_bytes(full), from),
-                                           own.size != 0);
+        objection = queue_target_refusal_reason(
+            &topic->name, rt_bytes_skip(rt_buf_bytes(full), from), own.size != 0);
         if (!objection) return NULL;
         full->size = from;
     }
@@ -163,7 +163,8 @@ static void transfer_end(struct outbox *self) {
     self->transfer = NULL;
 }
 
-static void objection_note(struct outbox *self, const char *objection, struct rt_bytes target) {
+static void target_refusal_record(struct outbox *self, const char *objection,
+                                  struct rt_bytes target) {
     if (objection && objection != self->objection) {
         self->failures++;
         rt_log_error("broker",
@@ -198,7 +199,7 @@ static void outbox_configure(struct outbox *self) {
                                                    .target_subscription =
                                                        queue_dead_letters_holder(topic),
                                                    .purpose = QUEUE_MOVER_OF_LETTERS};
-    objection_note(self, objection, options.target);
+    target_refusal_record(self, objection, options.target);
     if (!self->transfer || !rt_bytes_equal(options.target, rt_bytes_of(target_of(self))) ||
         !rt_bytes_equal(options.target_subscription, rt_buf_bytes(&self->kept_by)))
         transfer_begin(self, &options);
@@ -211,7 +212,7 @@ void queue_dead_letters_configure(struct queue_dead_letters *letters) {
 
 // LIFE
 
-static struct outbox *outbox_get(struct broker_subscription *subscription) {
+static struct outbox *outbox_get_or_create(struct broker_subscription *subscription) {
     struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holders);
     if (note) return rt_container_of(note, struct outbox, note);
     struct outbox *self = RT_NEW(struct outbox);
@@ -226,7 +227,7 @@ static struct outbox *outbox_get(struct broker_subscription *subscription) {
 struct queue_dead_letters *queue_dead_letters_new(struct broker_subscription *subscription,
                                                   struct queue_dead_letters_owner *owner) {
     struct queue_dead_letters *letters = RT_NEW(struct queue_dead_letters);
-    letters->outbox = outbox_get(subscription);
+    letters->outbox = outbox_get_or_create(subscription);
     letters->owner = owner;
     rt_list_push_back(&letters->outbox->instances, &letters->link);
     return letters;
@@ -256,7 +257,8 @@ bool queue_dead_letters_have(const struct queue_dead_letters *letters, uint64_t 
     return letters && broker_ordinal_set_has(&letters->all, ordinal);
 }
 
-bool queue_dead_letters_await(const struct broker_subscription *subscription, uint64_t ordinal) {
+bool queue_dead_letters_is_pending(const struct broker_subscription *subscription,
+                                   uint64_t ordinal) {
     struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holders);
     if (!note) return false;
     rt_list_each (node, &rt_container_of(note, struct outbox, note)->instances) {
@@ -289,7 +291,7 @@ void queue_dead_letters_stats(const struct queue_dead_letters *letters,
 
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
                                 struct broker_blocked_reason *why) {
-    const char *trouble = letters ? queue_transfer_trouble(letters->outbox->transfer) : "";
+    const char *trouble = letters ? queue_transfer_stall_reason(letters->outbox->transfer) : "";
     if (!*trouble) return false;
     *why = (struct broker_blocked_reason){
         .block = BROKER_BLOCK_MOVE_STUCK, .count = letters->all.count, .detail = trouble};

@@ -52,7 +52,8 @@ void queue_dead_letters_add(struct queue_dead_letters *letters, uint64_t ordinal
 // consumers, in `is_entry_withheld`.
 bool queue_dead_letters_have(const struct queue_dead_letters *letters, uint64_t ordinal);
 // Whether any instance of the subscription has the entry.
-bool queue_dead_letters_await(const struct broker_subscription *subscription, uint64_t ordinal);
+bool queue_dead_letters_is_pending(const struct broker_subscription *subscription,
+                                   uint64_t ordinal);
 uint64_t queue_dead_letters_count(const struct queue_dead_letters *letters);  // NULL: 0
 uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters);  // 0: there is none
 // For `add_stats`. NULL adds zeros.

@@ -197,7 +197,8 @@ static void own_producer_replace(struct new_fields *fields, struct rt_bytes prod
 // Copies the metadata without the fields that do not apply to the copy: the mark of a split batch's
 // piece, the mark of a Kafka producer, the mark of an earlier move, and, unless `keeps_headers`,
 // Kafka's headers, which would hide the new properties.
-static rt_err unmarked_write(struct rt_bytes metadata, bool keeps_headers, struct rt_buf *out) {
+static rt_err write_without_marks(struct rt_bytes metadata, bool keeps_headers,
+                                  struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
     for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
@@ -253,7 +254,7 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
                                         .drops_broker_metadata = true};
     struct rt_bytes *removed = removed_names(edit, &changes.removed_count);
     changes.removed = removed;
-    rt_err err = unmarked_write(parts.metadata, edit->keeps_headers, &metadata);
+    rt_err err = write_without_marks(parts.metadata, edit->keeps_headers, &metadata);
     parts.metadata = rt_buf_bytes(&metadata);
     if (!err) err = broker_entry_edit(&parts, &changes, out);
     rt_buf_fini(&metadata);

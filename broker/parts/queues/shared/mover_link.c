@@ -48,7 +48,7 @@ void mover_link_fail(struct mover_link *link, const char *why) {
     mover_link_close(link);
 }
 
-void mover_link_recover(struct mover_link *link) {
+void mover_link_clear_failures(struct mover_link *link) {
     if (link->failures >= MOVER_REPORTED_AFTER)
         rt_log_info("broker", "messages wait for their target no more topic=%s target=%s",
                     link->topic->full, link->target);
@@ -186,10 +186,10 @@ void mover_link_open(struct mover_link *link, struct mover_series series) {
     }
     link->series = series;
     link->peer = replication_peer_hold(&link->user);
-    if (link->peer) producer_open(link);  // otherwise on_client follows
+    if (link->peer) producer_open(link);  // otherwise on_client_changed follows
 }
 
-static void on_client(struct replication_remote_user *user) {
+static void on_client_changed(struct replication_remote_user *user) {
     struct mover_link *link = rt_container_of(user, struct mover_link, user);
     mover_link_close(link);
     if (!link->is_ending) link->changed(link);
@@ -202,7 +202,7 @@ static void pause_fire(struct rt_timer *timer) {
 
 void mover_link_init(struct mover_link *link) {
     link->loop = link->topic->loop;
-    link->user.changed = on_client;
+    link->user.changed = on_client_changed;
     link->schemas = (struct replication_schemas){
         .topic = link->topic, .copied = on_schema, .passes_deleted = true};
     link->events = (struct client_producer_owner){.opened = on_opened,

@@ -67,7 +67,7 @@ void mover_link_open(struct mover_link *link, struct mover_series series);
 void mover_link_close(struct mover_link *link);
 void mover_link_fail(struct mover_link *link, const char *why);
 // Called when the target has stored an entry, or nothing is left to send.
-void mover_link_recover(struct mover_link *link);
+void mover_link_clear_failures(struct mover_link *link);
 // Closes the link for good. mover_link_fini may follow once the state is MOVER_CLOSED.
 void mover_link_end(struct mover_link *link);
 void mover_link_fini(struct mover_link *link);

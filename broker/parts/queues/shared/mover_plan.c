@@ -20,13 +20,13 @@ static bool name_split(struct rt_bytes name, struct rt_bytes *body, struct rt_by
 
 // READING
 
-static bool sign_take(struct rt_bytes *text, char sign) {
+static bool char_skip(struct rt_bytes *text, char sign) {
     if (!text->size || text->data[0] != (uint8_t)sign) return false;
     *text = rt_bytes_skip(*text, 1);
     return true;
 }
 
-static bool number_take(struct rt_bytes *text, int64_t *number) {
+static bool number_parse(struct rt_bytes *text, int64_t *number) {
     size_t size = 0;
     *number = 0;
     for (; size < text->size && text->data[size] >= '0' && text->data[size] <= '9'; size++) {
@@ -41,10 +41,10 @@ static bool positions_read(struct rt_bytes text, struct queue_plan *plan) {
     int64_t ledger = -1, first = 0, last = 0;
     plan->count = 0;
     while (text.size) {
-        if (sign_take(&text, '/') && !number_take(&text, &ledger)) return false;
-        if (ledger < 0 || !sign_take(&text, ':') || !number_take(&text, &first)) return false;
+        if (char_skip(&text, '/') && !number_parse(&text, &ledger)) return false;
+        if (ledger < 0 || !char_skip(&text, ':') || !number_parse(&text, &first)) return false;
         last = first;
-        if (sign_take(&text, '-') && !number_take(&text, &last)) return false;
+        if (char_skip(&text, '-') && !number_parse(&text, &last)) return false;
         if (last < first || last - first >= QUEUE_PLAN_MAX - plan->count) return false;
         for (int64_t i = 0; i <= last - first; i++)
             plan->positions[plan->count++] = (struct proto_ml_position){ledger, first + i};
@@ -54,8 +54,8 @@ static bool positions_read(struct rt_bytes text, struct queue_plan *plan) {
 
 static bool body_read(struct rt_bytes text, struct queue_plan *plan) {
     int64_t partitions = 0;
-    if (!number_take(&text, &plan->series) || !sign_take(&text, '.') ||
-        !number_take(&text, &partitions) || partitions > UINT32_MAX)
+    if (!number_parse(&text, &plan->series) || !char_skip(&text, '.') ||
+        !number_parse(&text, &partitions) || partitions > UINT32_MAX)
         return false;
     plan->routing = (struct queue_routing){.partitions = (uint32_t)partitions};
     return positions_read(text, plan);

@@ -6,7 +6,7 @@
 #include "runtime/text/suffix.h"
 
 // Returns the local name of a topic, or of its partitioned topic.
-static struct rt_bytes whole_local(const struct broker_name *name) {
+static struct rt_bytes base_local_name(const struct broker_name *name) {
     struct rt_bytes local = name->local;
     if (name->partition < 0) return local;
     while (local.data[local.size - 1] != '-') local.size--;
@@ -29,7 +29,7 @@ void queue_target_complete(const struct broker_name *source, struct rt_bytes giv
 void queue_target_of_dead_letters(const struct broker_name *source, struct rt_bytes subscription,
                                   struct rt_buf *full) {
     namespace_print(source, full);
-    rt_buf_append(full, whole_local(source));
+    rt_buf_append(full, base_local_name(source));
     rt_buf_print(full, "-");
     size_t from = full->size;
     rt_buf_append(full, subscription);
@@ -39,8 +39,8 @@ void queue_target_of_dead_letters(const struct broker_name *source, struct rt_by
     rt_buf_print(full, "-DLQ");
 }
 
-const char *queue_target_objection(const struct broker_name *source, struct rt_bytes full,
-                                   bool is_of_subscription) {
+const char *queue_target_refusal_reason(const struct broker_name *source, struct rt_bytes full,
+                                        bool is_of_subscription) {
     struct broker_name target;
     if (broker_name_parse(full, &target)) return "it is no valid name of a topic";
     if (!target.is_persistent) return "a non-persistent topic stores nothing";
@@ -50,8 +50,8 @@ const char *queue_target_objection(const struct broker_name *source, struct rt_b
         broker_name_is_of_leader(&target))
         return "it is a topic of the brokers";
     bool is_beside = rt_bytes_equal(target.space, source->space);
-    struct rt_bytes own = whole_local(source);
-    if (is_beside && rt_bytes_equal(whole_local(&target), own)) return "it is the topic itself";
+    struct rt_bytes own = base_local_name(source);
+    if (is_beside && rt_bytes_equal(base_local_name(&target), own)) return "it is the topic itself";
     if (!is_of_subscription) return NULL;
     if (is_beside && rt_bytes_starts_with(target.local, own) && target.local.size > own.size &&
         target.local.data[own.size] == '-' && rt_bytes_ends_with(target.local, "-DLQ"))
@@ -60,12 +60,13 @@ const char *queue_target_objection(const struct broker_name *source, struct rt_b
            "the topic or the namespace";
 }
 
-rt_err queue_target_permit(const struct broker_name *source, struct rt_bytes given,
-                           bool is_of_subscription, struct rt_why *why) {
+rt_err queue_target_check_permitted(const struct broker_name *source, struct rt_bytes given,
+                                    bool is_of_subscription, struct rt_why *why) {
     struct rt_buf full = {0};
     if (!given.size) return RT_OK;
     queue_target_complete(source, given, &full);
-    const char *objection = queue_target_objection(source, rt_buf_bytes(&full), is_of_subscription);
+    const char *objection =
+        queue_target_refusal_reason(source, rt_buf_bytes(&full), is_of_subscription);
     rt_buf_fini(&full);
     if (!objection) return RT_OK;
     return rt_why_set(why, RT_EINVAL, QUEUE_DEAD_LETTER_TOPIC " is not permitted: %s", objection);

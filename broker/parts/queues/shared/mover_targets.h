@@ -18,14 +18,14 @@ void queue_target_complete(const struct broker_name *source, struct rt_bytes giv
 void queue_target_of_dead_letters(const struct broker_name *source, struct rt_bytes subscription,
                                   struct rt_buf *full);
 // Returns why the source may not move entries to the topic with this full name, or NULL.
-const char *queue_target_objection(const struct broker_name *source, struct rt_bytes full,
-                                   bool is_of_subscription);
-// Like queue_target_objection, for the admin API, which refuses a value of QUEUE_DEAD_LETTER_TOPIC
-// with this reason. `given` may be a short name, and passes if it is empty. `source.local` is empty
-// for a namespace.
+const char *queue_target_refusal_reason(const struct broker_name *source, struct rt_bytes full,
+                                        bool is_of_subscription);
+// Like queue_target_refusal_reason, for the admin API, which refuses a value of
+// QUEUE_DEAD_LETTER_TOPIC with this reason. `given` may be a short name, and passes if it is empty.
+// `source.local` is empty for a namespace.
 #define QUEUE_DEAD_LETTER_TOPIC "queue.deadLetterTopic"
-rt_err queue_target_permit(const struct broker_name *source, struct rt_bytes given,
-                           bool is_of_subscription, struct rt_why *why);
+rt_err queue_target_check_permitted(const struct broker_name *source, struct rt_bytes given,
+                                    bool is_of_subscription, struct rt_why *why);
 
 // Checks for the table of settings: the name of a persistent topic, and that of a subscription.
 rt_err queue_target_check(struct rt_bytes text, struct rt_why *why);

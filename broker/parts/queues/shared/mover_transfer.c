@@ -51,7 +51,7 @@ static struct broker_subscription *subscription_of(const struct queue_transfer *
     return subscription && subscription->cursor ? subscription : NULL;
 }
 
-static bool is_open(const struct queue_transfer *self, uint64_t ordinal) {
+static bool is_unacked(const struct queue_transfer *self, uint64_t ordinal) {
     const struct broker_subscription *subscription = subscription_of(self);
     return subscription &&
            ordinal > broker_ledger_list_first(managed_ledger_spans(self->topic->log)) &&
@@ -71,7 +71,7 @@ static void entry_end(struct queue_transfer *self, uint64_t ordinal, const struc
 
 // STORING THE PLAN
 
-static void round_go_on(struct queue_transfer *self) {
+static void round_submit_moves(struct queue_transfer *self) {
     struct round *round = self->round;
     self->unstored_ns = 0;
     queue_mover_route(self->mover, round->plan.routing);
@@ -88,7 +88,7 @@ static void on_stored(struct managed_op *op, rt_err err) {
     if (!self) return;
     self->storing = NULL;
     if (err) return rt_timer_retry(&self->store_again, RT_RETRY_NORMAL);
-    round_go_on(self);
+    round_submit_moves(self);
 }
 
 static void cursor_flush(struct queue_transfer *self) {
@@ -133,14 +133,14 @@ static void round_end(struct queue_transfer *self, unsigned kept) {
 }
 
 // Returns false if no entry of the plan needs a move.
-static bool moves_make(struct queue_transfer *self, struct round *round, bool may_be_stored) {
+static bool moves_build(struct queue_transfer *self, struct round *round, bool may_be_stored) {
     const struct queue_plan *plan = &round->plan;
     if (!plan->count) return false;
     round->moves = rt_realloc(round->moves, plan->count * sizeof(*round->moves));
     for (unsigned i = 0; i < plan->count; i++) {
         uint64_t ordinal =
             broker_ordinal_of(managed_ledger_spans(self->topic->log), plan->positions[i]);
-        round->moves[i] = (struct queue_move){.ordinal = is_open(self, ordinal) ? ordinal : 0,
+        round->moves[i] = (struct queue_move){.ordinal = is_unacked(self, ordinal) ? ordinal : 0,
                                               .number = (uint64_t)plan->first + i,
                                               .order = {plan->series, plan->first + i},
                                               .may_be_stored = may_be_stored};
@@ -152,7 +152,7 @@ static bool moves_make(struct queue_transfer *self, struct round *round, bool ma
 }
 
 // Returns whether more entries may wait.
-static bool plan_make(struct queue_transfer *self, struct queue_plan *plan) {
+static bool plan_build(struct queue_transfer *self, struct queue_plan *plan) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t ordinal = 0;
     plan->series = self->series;
@@ -163,7 +163,7 @@ static bool plan_make(struct queue_transfer *self, struct queue_plan *plan) {
         ordinal = self->owner->next ? self->owner->next(self->owner)
                                     : broker_ordinal_set_next(&self->waiting, ordinal + 1);
         if (!ordinal) break;
-        if (is_open(self, ordinal))
+        if (is_unacked(self, ordinal))
             plan->positions[plan->count++] = broker_position_of(spans, ordinal);
         else
             entry_end(self, ordinal, NULL);
@@ -183,9 +183,9 @@ static void feed_fire(struct rt_timer *timer) {
     bool has_more = false;
     struct round *round = RT_NEW(struct round);
     if (!queue_plan_find(subscription->cursor, self->key, &round->plan) ||
-        !moves_make(self, round, true)) {
-        has_more = plan_make(self, &round->plan);
-        (void)moves_make(self, round, false);
+        !moves_build(self, round, true)) {
+        has_more = plan_build(self, &round->plan);
+        (void)moves_build(self, round, false);
     }
     self->round = round;
     if (round->open) return plan_store(self);
@@ -199,7 +199,7 @@ static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move
                        const struct managed_entry *entry, struct rt_arena *arena,
                        struct queue_move_edit *edit) {
     struct queue_transfer *self = transfer_of(events);
-    if (!is_open(self, move->ordinal)) return false;
+    if (!is_unacked(self, move->ordinal)) return false;
     self->owner->prepare(self->owner, entry, arena, edit);
     return true;
 }
@@ -255,8 +255,8 @@ void queue_transfer_wake(struct queue_transfer *transfer) {
     feed_later(transfer);
 }
 
-void queue_transfer_visit(struct queue_transfer *transfer) {
-    queue_mover_visit(transfer->mover);
+void queue_transfer_probe_target(struct queue_transfer *transfer) {
+    queue_mover_probe_target(transfer->mover);
 }
 
 void queue_transfer_close(struct queue_transfer *transfer) {
@@ -284,9 +284,9 @@ const struct queue_mover *queue_transfer_mover(const struct queue_transfer *tran
     return transfer->mover;
 }
 
-const char *queue_transfer_trouble(const struct queue_transfer *transfer) {
+const char *queue_transfer_stall_reason(const struct queue_transfer *transfer) {
     uint64_t now_ns = rt_loop_now(transfer->topic->loop);
     if (transfer->unstored_ns && now_ns > transfer->unstored_ns + TIMEOUT_S * RT_NS_PER_S)
         return "the cursor of the subscription cannot be stored";
-    return queue_mover_trouble(transfer->mover);
+    return queue_mover_stall_reason(transfer->mover);
 }

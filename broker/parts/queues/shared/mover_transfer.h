@@ -43,14 +43,14 @@ struct queue_transfer *queue_transfer_new(struct broker_topic *topic,
 void queue_transfer_add(struct queue_transfer *transfer, uint64_t ordinal);
 // Called when the owner's `next` has entries. A stored plan is completed even if `next` has none.
 void queue_transfer_wake(struct queue_transfer *transfer);
-void queue_transfer_visit(struct queue_transfer *transfer);  // as queue_mover_visit
+void queue_transfer_probe_target(struct queue_transfer *transfer);  // as queue_mover_probe_target
 // Forgets the entries, which stay unacknowledged. Sent entries stay in the stored plan.
 void queue_transfer_close(struct queue_transfer *transfer);
 
 uint64_t queue_transfer_count(
     const struct queue_transfer *transfer);  // entries that have not ended
 const struct queue_mover *queue_transfer_mover(const struct queue_transfer *transfer);
-// As queue_mover_trouble.
-const char *queue_transfer_trouble(const struct queue_transfer *transfer);
+// As queue_mover_stall_reason.
+const char *queue_transfer_stall_reason(const struct queue_transfer *transfer);
 
 #endif

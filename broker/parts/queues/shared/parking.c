@@ -36,13 +36,14 @@ static struct parking *parking_of(const struct broker_subscription *subscription
 
 // Returns the subscription whose settings apply, or NULL for that of a queue, where only the topic
 // has settings.
-static const struct broker_subscription *with_settings(const struct broker_subscription *own) {
+static const struct broker_subscription *settings_subscription(
+    const struct broker_subscription *own) {
     return broker_subscription_is_queue(own) ? NULL : own;
 }
 
 bool queue_parking_is_wanted(const struct broker_subscription *subscription) {
-    const struct rt_bytes fate = broker_queue_text(subscription->topic, with_settings(subscription),
-                                                   BROKER_QUEUE_UNDELIVERABLE);
+    const struct rt_bytes fate = broker_queue_text(
+        subscription->topic, settings_subscription(subscription), BROKER_QUEUE_UNDELIVERABLE);
     return !rt_bytes_equal(fate, RT_BYTES_LITERAL("drop"));
 }
 
@@ -71,9 +72,10 @@ static bool is_chunk_of(struct queue_park *park, const struct broker_entry_facts
 
 // Cuts a message that would be too large into chunks. Each chunk repeats all the metadata, for
 // which half of the maximum size is reserved.
-static void piece_choose(const struct broker_topic *topic, struct queue_park *park,
-                         const struct managed_entry *entry, const struct broker_entry_facts *facts,
-                         struct rt_arena *arena, struct queue_move_edit *edit) {
+static void chunk_split_choose(const struct broker_topic *topic, struct queue_park *park,
+                               const struct managed_entry *entry,
+                               const struct broker_entry_facts *facts, struct rt_arena *arena,
+                               struct queue_move_edit *edit) {
     const size_t size_max = topic->topics->spaces.settings.message_size_max;
     if (entry->payload.size + ADDED_BYTES <= size_max || facts->is_batch || facts->is_chunk ||
         facts->needs_conversion || queue_entry_field(facts, PROTO_METADATA_ENCRYPTION_KEYS).size)
@@ -99,7 +101,8 @@ static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move
     queue_dead_letter_edit(self->subscription, entry, park->cause, arena, edit);
     edit->keeps_one = edit->keeps_headers = true;
     edit->kept_index = park->index;
-    if (is_readable) piece_choose(self->subscription->topic, park, entry, &facts, arena, edit);
+    if (is_readable)
+        chunk_split_choose(self->subscription->topic, park, entry, &facts, arena, edit);
     return true;
 }
 
@@ -116,7 +119,7 @@ static void on_moved(struct queue_mover_owner *events, struct queue_move *move, 
     if (!err && ++park->piece < park->pieces) return queue_mover_add(self->mover, move);
     if (id) {
         self->stored++;
-        broker_subscription_note_consumed(self->subscription);
+        broker_subscription_record_consumed(self->subscription);
     }
     park_end(self, park, RT_OK);
 }
@@ -137,10 +140,10 @@ static void parks_end(struct parking *self, rt_err err) {
         park_end(self, rt_container_of(self->parks.next, struct queue_park, link), err);
 }
 
-static void target_follow(struct parking *self) {
+static void target_refresh(struct parking *self) {
     struct broker_topic *topic = self->subscription->topic;
     struct rt_buf target = {0};
-    (void)queue_dead_letters_name(topic, with_settings(self->subscription),
+    (void)queue_dead_letters_name(topic, settings_subscription(self->subscription),
                                   rt_bytes_of(self->subscription->name), &target);
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
                                                 .purpose = QUEUE_MOVER_OF_LETTERS,
@@ -160,7 +163,7 @@ static void review_fire(struct rt_timer *timer) {
     struct parking *self = rt_container_of(timer, struct parking, review);
     if (!self->count) return;
     if (!queue_parking_is_wanted(self->subscription)) return parks_end(self, RT_OK);
-    target_follow(self);
+    target_refresh(self);
 }
 
 // LIFE
@@ -181,7 +184,7 @@ static struct parking *parking_new(struct broker_subscription *subscription) {
 void queue_parking_add(struct broker_subscription *subscription, struct queue_park *park) {
     struct parking *self = parking_of(subscription);
     if (!self) self = parking_new(subscription);
-    if (!self->count++) target_follow(self);
+    if (!self->count++) target_refresh(self);
     rt_list_push_back(&self->parks, &park->link);
     park_begin(self, park);
 }
@@ -214,7 +217,7 @@ void queue_parking_stats(const struct broker_subscription *subscription,
 bool queue_parking_explain(const struct broker_subscription *subscription,
                            struct broker_blocked_reason *why) {
     const struct parking *self = parking_of(subscription);
-    const char *trouble = self && self->mover ? queue_mover_trouble(self->mover) : "";
+    const char *trouble = self && self->mover ? queue_mover_stall_reason(self->mover) : "";
     if (!*trouble) return false;
     *why = (struct broker_blocked_reason){
         .block = BROKER_BLOCK_MOVE_STUCK, .count = self->count, .detail = trouble};

@@ -126,7 +126,8 @@ rt_err broker_queue_properties_check(const struct broker_name *owner, json_t *pr
         struct rt_bytes text = RT_BYTES(json_string_value(value), json_string_length(value));
         rt_err err = broker_queue_property_check(rt_bytes_of(key), text, level, why);
         if (!err && rt_bytes_equal(rt_bytes_of(key), RT_BYTES_LITERAL(QUEUE_DEAD_LETTER_TOPIC)))
-            err = queue_target_permit(owner, text, level == BROKER_QUEUE_OF_SUBSCRIPTIONS, why);
+            err = queue_target_check_permitted(owner, text, level == BROKER_QUEUE_OF_SUBSCRIPTIONS,
+                                               why);
         if (err) return err;
     }
     return RT_OK;

@@ -11,14 +11,15 @@ bool broker_queue_flag_parse(struct rt_bytes text, bool *flag) {
     return true;
 }
 
-static size_t digits_of(struct rt_bytes text) {
+static size_t leading_digit_count(struct rt_bytes text) {
     size_t count = 0;
     while (count < text.size && text.data[count] >= '0' && text.data[count] <= '9') count++;
     return count;
 }
 
 bool broker_queue_number_parse(struct rt_bytes text, uint64_t *number) {
-    if (!text.size || text.size > DIGITS_MAX || digits_of(text) != text.size) return false;
+    if (!text.size || text.size > DIGITS_MAX || leading_digit_count(text) != text.size)
+        return false;
     *number = 0;
     for (size_t i = 0; i < text.size; i++) *number = *number * 10 + (text.data[i] - '0');
     return true;
@@ -29,7 +30,7 @@ bool broker_queue_time_parse(struct rt_bytes text, uint64_t *ms) {
         const char *name;
         uint64_t ms;
     } units[] = {{"", 1}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", DAY_MS}};
-    size_t digits = digits_of(text);
+    size_t digits = leading_digit_count(text);
     uint64_t count = 0;
     if (!broker_queue_number_parse(RT_BYTES(text.data, digits), &count)) return false;
     struct rt_bytes unit = RT_BYTES(text.data + digits, text.size - digits);

@@ -1,4 +1,4 @@
-// The life of one use of a side log. `log_run` compares the state with what is wanted, and starts
+// The life of one use of a side log. `on_flush` compares the state with what is wanted, and starts
 // the next step: create, open, replay, write, delete or close.
 #include <assert.h>
 #include <inttypes.h>
@@ -45,7 +45,7 @@ static void step_fail(struct broker_side_log *self, rt_err err, const char *step
 // so every log has one. Its value is new for each log, so a log that other software has left behind
 // is not mistaken for that of a new topic with the same name.
 
-static void on_property(struct managed_op *op, rt_err err) {
+static void on_property_stored(struct managed_op *op, rt_err err) {
     struct broker_side_log *self = rt_container_of(op, struct broker_side_log, op);
     rt_buf_fini(&self->id);
     if (err) return step_fail(self, err, "changing the topic's record");
@@ -60,7 +60,7 @@ static void property_store(struct broker_side_log *self, bool removes) {
                      (uint32_t)rt_random_u64(rt_loop_random(topic->loop)));
     self->is_busy = true;
     managed_ledger_set_property(topic->log, &self->op, rt_bytes_of(self->key),
-                                rt_buf_bytes(&self->id), on_property);
+                                rt_buf_bytes(&self->id), on_property_stored);
 }
 
 // OPENING
@@ -125,7 +125,7 @@ static void ledger_open_start(struct broker_side_log *self) {
 }
 
 // Starts the next step towards an open managed ledger for this use.
-static void ledger_get(struct broker_side_log *self) {
+static void ledger_open_or_init(struct broker_side_log *self) {
     if (self->is_damaged || !stored_id(self).size) return property_store(self, false);
     ledger_open_start(self);
 }
@@ -160,7 +160,7 @@ static const struct managed_scan_calls scan_calls = {
     .on_entry = on_record, .on_gap = on_gap, .on_done = on_replayed, .size_max = READ_BYTES};
 
 // Returns false if no record is left to replay.
-static bool replay_go_on(struct broker_side_log *self) {
+static bool replay_continue(struct broker_side_log *self) {
     if (!self->ledger || !self->options.record) return false;
     const struct broker_ledger_list *spans = managed_ledger_spans(self->ledger);
     if (self->replayed >= broker_ledger_list_last(spans)) return false;
@@ -183,7 +183,7 @@ static void ledger_close_start(struct broker_side_log *self) {
     managed_ledger_close(self->ledger, &self->closed);
 }
 
-static void use_free(struct broker_side_log *self) {
+static void side_log_free(struct broker_side_log *self) {
     struct broker_topic *topic = self->topic;
     assert(self->is_closed && !self->pending_bytes);
     if (self->successor) {
@@ -208,10 +208,10 @@ static void on_deleted(struct managed_op *op, rt_err err) {
 }
 
 // A deletion is repeated until it succeeds or the topic closes.
-static void deletion_run(struct broker_side_log *self) {
+static void deletion_continue(struct broker_side_log *self) {
     bool gives_up = self->has_failed && self->topic->state == BROKER_TOPIC_CLOSING;
     if (self->ledger && (self->is_deleted || self->has_failed)) return ledger_close_start(self);
-    if (gives_up || !stored_id(self).size) return use_free(self);
+    if (gives_up || !stored_id(self).size) return side_log_free(self);
     if (rt_timer_is_armed(&self->retry)) return;
     self->has_failed = false;
     if (self->is_deleted) return property_store(self, true);
@@ -221,28 +221,28 @@ static void deletion_run(struct broker_side_log *self) {
 }
 
 // Records that were appended before the use was closed get one attempt.
-static void closing_run(struct broker_side_log *self) {
+static void closing_continue(struct broker_side_log *self) {
     if (self->has_failed) broker_side_log_queue_fail(self, RT_ECLOSED);
-    if (!self->ledger && !rt_list_is_empty(&self->queued)) return ledger_get(self);
+    if (!self->ledger && !rt_list_is_empty(&self->queued)) return ledger_open_or_init(self);
     if (self->ledger) broker_side_log_queue_send(self);
     if (self->operations || self->is_trimming) return;
     if (self->ledger) return ledger_close_start(self);
-    use_free(self);
+    side_log_free(self);
 }
 
 // THE NEXT STEP
 
-static void log_run(struct rt_flush *flush) {
+static void on_flush(struct rt_flush *flush) {
     struct broker_side_log *self = rt_container_of(flush, struct broker_side_log, run);
     if (self->is_busy || self->predecessor) return;
-    if (self->deletes) return deletion_run(self);
-    if (self->is_closed) return closing_run(self);
+    if (self->deletes) return deletion_continue(self);
+    if (self->is_closed) return closing_continue(self);
     if (self->is_lost) return broker_topic_close(self->topic);  // it was still being loaded
     if (rt_timer_is_armed(&self->retry)) return;
     bool is_needed = self->is_ready ? !rt_list_is_empty(&self->queued) : stored_id(self).size > 0;
-    if (!self->ledger && is_needed) return ledger_get(self);
+    if (!self->ledger && is_needed) return ledger_open_or_init(self);
     if (self->is_ready && self->ledger) return broker_side_log_queue_send(self);
-    if (self->is_ready || replay_go_on(self)) return;
+    if (self->is_ready || replay_continue(self)) return;
     self->is_ready = true;
     self->failures = 0;
     rt_flush_later(self->topic->loop, &self->run);
@@ -254,7 +254,7 @@ static void retry_fire(struct rt_timer *timer) {
     rt_flush_later(self->topic->loop, &self->run);
 }
 
-struct broker_side_log *broker_side_log_use(struct broker_side_logs *table, struct rt_bytes key) {
+struct broker_side_log *broker_side_log_new(struct broker_side_logs *table, struct rt_bytes key) {
     struct broker_side_log *self = RT_NEW(struct broker_side_log), *before = NULL;
     self->table = table;
     self->topic = table->part.topic;
@@ -263,7 +263,7 @@ struct broker_side_log *broker_side_log_use(struct broker_side_logs *table, stru
     self->events.lost = on_lost;
     rt_list_init(&self->queued);
     rt_timer_init(&self->retry, self->topic->loop, retry_fire, "broker.side_log");
-    rt_flush_init(&self->run, log_run, "broker.side_log");
+    rt_flush_init(&self->run, on_flush, "broker.side_log");
     HASH_FIND(hh, table->latest, key.data, key.size, before);
     if (before) {
         HASH_DEL(table->latest, before);

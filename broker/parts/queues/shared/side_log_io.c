@@ -127,7 +127,7 @@ static void read_end(struct broker_side_read *self, rt_err err) {
     self->done(self, err);
 }
 
-static void on_nothing(struct rt_task *task) {
+static void on_empty_read(struct rt_task *task) {
     read_end(rt_container_of(task, struct broker_side_read, task), RT_OK);
 }
 
@@ -167,6 +167,6 @@ void broker_side_log_read(struct broker_side_log *log, struct broker_side_read *
     if (spans)
         return managed_scan_start(&read->scan, log->ledger, ordinal_before(spans, read->from) + 1,
                                   MANAGED_SCAN_END, &scan_calls);
-    rt_task_init(&read->task, log->is_ready ? on_nothing : on_not_ready, "broker.side_read");
+    rt_task_init(&read->task, log->is_ready ? on_empty_read : on_not_ready, "broker.side_read");
     rt_defer(log->topic->loop, &read->task);
 }

@@ -67,7 +67,7 @@ void broker_side_log_trim_start(struct broker_side_log *log);
 
 // side_log.c
 // Adds a use of the log with this key behind the earlier ones.
-struct broker_side_log *broker_side_log_use(struct broker_side_logs *table, struct rt_bytes key);
+struct broker_side_log *broker_side_log_new(struct broker_side_logs *table, struct rt_bytes key);
 // Stops the callbacks of this use. The topic waits until the use has ended.
 void broker_side_log_detach(struct broker_side_log *log);
 

@@ -14,7 +14,7 @@ static struct broker_side_logs *table_find(const struct broker_topic *topic) {
     return part ? rt_container_of(part, struct broker_side_logs, part) : NULL;
 }
 
-static struct broker_side_logs *table_get(struct broker_topic *topic) {
+static struct broker_side_logs *table_get_or_create(struct broker_topic *topic) {
     struct broker_side_logs *self = table_find(topic);
     if (self) return self;
     self = RT_NEW(struct broker_side_logs);
@@ -41,8 +41,8 @@ static bool key_subscription(struct rt_bytes key, struct rt_bytes *subscription)
     return dot != NULL;
 }
 
-static struct broker_side_log *latest_use(const struct broker_side_logs *self,
-                                          struct rt_bytes key) {
+static struct broker_side_log *latest_log_of(const struct broker_side_logs *self,
+                                             struct rt_bytes key) {
     struct broker_side_log *log = NULL;
     if (self) HASH_FIND(hh, self->latest, key.data, key.size, log);
     return log;
@@ -51,7 +51,7 @@ static struct broker_side_log *latest_use(const struct broker_side_logs *self,
 // DELETION
 
 static struct broker_side_log *deletion_add(struct broker_side_logs *self, struct rt_bytes key) {
-    struct broker_side_log *log = broker_side_log_use(self, key);
+    struct broker_side_log *log = broker_side_log_new(self, key);
     log->deletes = true;
     broker_side_log_detach(log);
     return log;
@@ -78,7 +78,7 @@ static bool is_of_subscription(const struct broker_side_logs *self, struct rt_by
 // Whether other software has deleted the subscription of the log, or the log's deletion has failed.
 static bool is_orphan(const struct broker_side_logs *self, struct rt_bytes key,
                       struct rt_bytes subscription) {
-    return key_subscription(key, &subscription) && !latest_use(self, key) &&
+    return key_subscription(key, &subscription) && !latest_log_of(self, key) &&
            !broker_topic_subscription(self->part.topic, subscription);
 }
 
@@ -97,7 +97,7 @@ static size_t deletions_add(struct broker_side_logs *self, key_test_fn *test,
     }
     for (size_t i = 0; i < info->property_count; i++) {
         struct rt_bytes key = info->properties[i].key;
-        if (rt_bytes_starts_with(key, prefix) && !latest_use(self, key) &&
+        if (rt_bytes_starts_with(key, prefix) && !latest_log_of(self, key) &&
             test(self, key, subscription))
             count += deletion_add(self, key) != NULL;
     }
@@ -128,7 +128,8 @@ struct broker_side_log *broker_side_log_open(struct broker_topic *topic,
                                              const struct broker_side_log_options *options) {
     struct rt_buf key = {0};
     assert(topic->name.is_persistent);
-    struct broker_side_log *log = broker_side_log_use(table_get(topic), key_print(name, &key));
+    struct broker_side_log *log =
+        broker_side_log_new(table_get_or_create(topic), key_print(name, &key));
     log->options = *options;
     rt_buf_fini(&key);
     return log;
@@ -143,10 +144,10 @@ void broker_side_log_close(struct broker_side_log *log) {
 void broker_side_log_delete(struct broker_topic *topic, struct broker_side_log_name name) {
     struct rt_buf text = {0};
     struct rt_bytes key = key_print(name, &text);
-    const struct broker_side_log *latest = latest_use(table_find(topic), key);
+    const struct broker_side_log *latest = latest_log_of(table_find(topic), key);
     assert(!latest || latest->is_closed);
     if (latest ? !latest->deletes : broker_side_log_exists(topic, name))
-        (void)deletion_add(table_get(topic), key);
+        (void)deletion_add(table_get_or_create(topic), key);
     rt_buf_fini(&text);
 }
 
@@ -156,7 +157,7 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     (void)has_cursor;
     for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_starts_with(info->properties[i].key, prefix)) (void)table_get(topic);
+        if (rt_bytes_starts_with(info->properties[i].key, prefix)) (void)table_get_or_create(topic);
     }
 }
 

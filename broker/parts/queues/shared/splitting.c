@@ -7,7 +7,7 @@
 static const char *const needing[] = {"queue.retry.", "queue.deadLetterTopic", "queue.ackTimeout",
                                       "queue.ttl",    "queue.expired",         "queue.priority."};
 
-static bool needs_pieces(const struct broker_queue_setting *setting) {
+static bool needs_batch_split(const struct broker_queue_setting *setting) {
     for (size_t i = 0; i < sizeof(needing) / sizeof(needing[0]); i++) {
         if (rt_bytes_starts_with(rt_bytes_of(setting->property), rt_bytes_of(needing[i])))
             return true;
@@ -23,7 +23,7 @@ bool broker_queue_splits_for(const struct broker_topic *topic,
         return splits;
     for (int key = 0; key < BROKER_QUEUE_KEY_COUNT; key++) {
         if (broker_queue_text(topic, subscription, (enum broker_queue_key)key).size &&
-            needs_pieces(&broker_queue_settings[key]))
+            needs_batch_split(&broker_queue_settings[key]))
             return true;
     }
     return false;

@@ -46,7 +46,7 @@ struct enlisting {
     struct broker_topic *topic;
 };
 
-static void on_enlisted(struct meta_record_op *op, rt_err err) {
+static void on_registered(struct meta_record_op *op, rt_err err) {
     struct enlisting *enlisting = rt_container_of(op, struct enlisting, op);
     struct broker_topic *topic = enlisting->topic;
     rt_free(enlisting);
@@ -55,20 +55,20 @@ static void on_enlisted(struct meta_record_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-void queue_staging_enlist(struct broker_topic *topic) {
+void queue_staging_register(struct broker_topic *topic) {
     struct enlisting *enlisting = RT_NEW(struct enlisting);
     struct rt_buf path = {0};
     enlisting->topic = topic;
     broker_topic_hold(topic);
     path_print(&topic->name, &path);
     meta_record_create(topic->topics->storage->context.records, &enlisting->op, rt_buf_bytes(&path),
-                       RT_BYTES(NULL, 0), on_enlisted);
+                       RT_BYTES(NULL, 0), on_registered);
     rt_buf_fini(&path);
 }
 
 // VISITING ONE STAGING TOPIC. Errors need no handling, since the next round comes soon.
 
-static void round_go_on(struct watch *self);
+static void round_continue(struct watch *self);
 
 static void visit_free(struct visit *visit) {
     rt_list_remove(&visit->link);
@@ -81,7 +81,7 @@ static void visit_free(struct visit *visit) {
 static void visit_end(struct visit *visit) {
     struct watch *self = visit->watch;
     visit_free(visit);
-    round_go_on(self);
+    round_continue(self);
 }
 
 static void on_removed(struct meta_record_op *op, rt_err err) {
@@ -149,7 +149,7 @@ static void visit_begin(struct watch *self, struct rt_bytes encoded) {
         broker_topic_shard(&visit->name, self->shard_count) != self->shard ||
         broker_topic_find(topics, visit->name.full))
         return visit_free(visit);
-    broker_ask_topic(&visit->ask, &visit->name);
+    broker_ask_set_topic(&visit->ask, &visit->name);
     visit->ask.only_looks = true;
     visit->ask.done = on_owner;
     broker_owners_ask(topics->owners, topics->loop, &visit->ask);
@@ -157,7 +157,7 @@ static void visit_begin(struct watch *self, struct rt_bytes encoded) {
 
 // ROUNDS
 
-static void round_go_on(struct watch *self) {
+static void round_continue(struct watch *self) {
     while (!self->is_stopped && self->visit_count < VISITS_MAX &&
            self->next < self->listing.name_count)
         visit_begin(self, self->listing.names[self->next++]);
@@ -175,10 +175,10 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     struct watch *self = rt_container_of(op, struct watch, listing);
     self->is_listing = false;
     if (err) op->name_count = 0;
-    round_go_on(self);
+    round_continue(self);
 }
 
-static void round_begin(struct rt_timer *timer) {
+static void round_fire(struct rt_timer *timer) {
     struct watch *self = rt_container_of(timer, struct watch, timer);
     self->is_listing = true;
     self->arena = (struct rt_arena){0};
@@ -186,7 +186,7 @@ static void round_begin(struct rt_timer *timer) {
                      RT_BYTES_LITERAL(BROKER_HALF_LIST_PATH), &self->arena, NULL, on_listed);
 }
 
-static void on_client(struct replication_remote_user *user) {
+static void on_client_changed(struct replication_remote_user *user) {
     (void)user;  // the next lookup takes the current client
 }
 
@@ -203,7 +203,7 @@ static void on_loop_stop(struct broker_common *common) {
         client_topic_request_cancel(visit->lookup);
         visit_free(visit);
     }
-    round_go_on(self);
+    round_continue(self);
 }
 
 void queue_staging_topics_watch(struct broker_topics *topics, unsigned shard,
@@ -215,8 +215,8 @@ void queue_staging_topics_watch(struct broker_topics *topics, unsigned shard,
     broker_common_add(topics, &self->common, &kind);
     self->shard = shard;
     self->shard_count = shard_count;
-    self->user.changed = on_client;
+    self->user.changed = on_client_changed;
     rt_list_init(&self->visits);
-    rt_timer_init(&self->timer, topics->loop, round_begin, "broker.half_topics");
+    rt_timer_init(&self->timer, topics->loop, round_fire, "broker.half_topics");
     rt_timer_after(&self->timer, ROUND_S * RT_NS_PER_S);
 }

@@ -14,6 +14,6 @@
 // From now on the loop `shard` of `shard_count` sees to it that its staging topics are loaded.
 void queue_staging_topics_watch(struct broker_topics *topics, unsigned shard, unsigned shard_count);
 // In `on_topic_load`: stores the record of a staging topic, which fails to load without it.
-void queue_staging_enlist(struct broker_topic *topic);
+void queue_staging_register(struct broker_topic *topic);
 
 #endif

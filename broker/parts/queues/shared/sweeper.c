@@ -60,7 +60,7 @@ static bool is_at_consumer(const struct broker_subscription *subscription, uint6
 
 // Returns whether the entry can be judged now. If not, it leaves `due`, and goes to `passed` if a
 // consumer has it.
-static bool due_check(struct queue_sweeper *self, uint64_t ordinal) {
+static bool due_check_or_defer(struct queue_sweeper *self, uint64_t ordinal) {
     bool is_open = !broker_acks_has(acks_of(self), ordinal);
     if (is_open && !is_at_consumer(self->subscription, ordinal)) return true;
     (void)broker_ordinal_set_remove(&self->due, ordinal);
@@ -70,9 +70,9 @@ static bool due_check(struct queue_sweeper *self, uint64_t ordinal) {
 
 // JUDGING
 
-static enum broker_dispatch_decision earlier_rows_see(struct queue_sweeper *self,
-                                                      const struct managed_entry *entry,
-                                                      const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision earlier_features_filter(
+    struct queue_sweeper *self, const struct managed_entry *entry,
+    const struct broker_entry_facts *facts) {
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
     enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
     for (; *kind != self->owner->kind && !decision; kind++) {
@@ -84,30 +84,32 @@ static enum broker_dispatch_decision earlier_rows_see(struct queue_sweeper *self
 
 // Returns false if an earlier feature cannot decide yet. Entries that cannot be decoded are left
 // for dispatch to report.
-static bool entry_judge(struct queue_sweeper *self, const struct managed_entry *entry) {
+static bool entry_sweep(struct queue_sweeper *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     enum broker_dispatch_decision decision = BROKER_DISPATCH_DEFER;
-    if (!broker_ordinal_set_has(&self->due, entry->ordinal) || !due_check(self, entry->ordinal))
+    if (!broker_ordinal_set_has(&self->due, entry->ordinal) ||
+        !due_check_or_defer(self, entry->ordinal))
         return true;
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
-        decision = facts.is_marker ? BROKER_DISPATCH_SKIP : earlier_rows_see(self, entry, &facts);
+        decision =
+            facts.is_marker ? BROKER_DISPATCH_SKIP : earlier_features_filter(self, entry, &facts);
     if (decision == BROKER_DISPATCH_WAIT) return false;
     (void)broker_ordinal_set_remove(&self->due, entry->ordinal);
     if (decision == BROKER_DISPATCH_SKIP ||
         (decision == BROKER_DISPATCH_SEND && self->owner->removes(self->owner, entry, &facts))) {
         const uint64_t done = broker_subscription_acks(self->subscription)->done;
         (void)broker_subscription_ack(self->subscription, entry->ordinal, NULL, 0);
-        replication_note_swept(self->subscription, done);
+        replication_record_swept(self->subscription, done);
     }
     return true;
 }
 
 // Returns false if the sweeper pauses.
-static bool entries_judge(struct queue_sweeper *self) {
+static bool entries_sweep(struct queue_sweeper *self) {
     struct rt_loop *loop = self->topic->loop;
     uint64_t until_ns = rt_loop_clock(loop) + SLICE_US * RT_NS_PER_US;
     while (self->read_at < self->read.count) {
-        if (!entry_judge(self, &self->read.entries[self->read_at])) {
+        if (!entry_sweep(self, &self->read.entries[self->read_at])) {
             // The first pause is short, since the feature may only have used up its time of this
             // turn. A second one is long.
             if (self->has_waited) entries_drop(self);
@@ -145,7 +147,7 @@ static void read_failed(struct queue_sweeper *self, rt_err err) {
     pause_for(self, gone ? YIELD_MS : TICK_MS);
 }
 
-static void step(struct queue_sweeper *self);
+static void sweep_continue(struct queue_sweeper *self);
 
 static void on_read(struct managed_read *read, rt_err err) {
     struct queue_sweeper *self = rt_container_of(read, struct queue_sweeper, read);
@@ -158,7 +160,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     if (!self->owner)
         sweeper_free(self);
     else if (!err)
-        step(self);
+        sweep_continue(self);
     broker_topic_drop(topic);
 }
 
@@ -177,7 +179,7 @@ static bool due_extend(struct queue_sweeper *self) {
         self->next = broker_acks_next_open(acks_of(self), self->next);
         if (self->next > last || self->due.count >= READ_COUNT || !may_advance(self)) return true;
         bool is_skipped = self->owner->skips && self->owner->skips(self->owner, self->next);
-        if (!is_skipped && due_check(self, self->next))
+        if (!is_skipped && due_check_or_defer(self, self->next))
             (void)broker_ordinal_set_add(&self->due, self->next);
         self->next++;
     }
@@ -191,7 +193,7 @@ static unsigned ordinals_collect(struct queue_sweeper *self, uint64_t last,
     for (unsigned looked = 0; looked < LOOK_MAX && count < READ_COUNT; looked++) {
         ordinal = broker_ordinal_set_next(&self->due, ordinal + 1);
         if (!ordinal || ordinal > last) break;
-        if (due_check(self, ordinal)) ordinals[count++] = ordinal;
+        if (due_check_or_defer(self, ordinal)) ordinals[count++] = ordinal;
     }
     return count;
 }
@@ -212,7 +214,7 @@ static void passed_update(struct queue_sweeper *self) {
 static bool is_dispatch_busy(struct broker_subscription *subscription) {
     return subscription->is_reading ||
            (subscription->has_entries && broker_ready_consumers_first(subscription) &&
-            !broker_subscription_throttled(subscription));
+            !broker_subscription_throttle_ns(subscription));
 }
 
 // With `yields`, the sweeper reads no entry that dispatch has still to reach, even if the entry is
@@ -250,14 +252,14 @@ static bool has_to_wait(const struct queue_sweeper *self) {
     return false;
 }
 
-static void step(struct queue_sweeper *self) {
+static void sweep_continue(struct queue_sweeper *self) {
     struct broker_subscription *subscription = self->subscription;
     if (self->is_reading || self->is_busy) return;
     if (has_to_wait(self)) {
         entries_drop(self);
         return tick_later(self);
     }
-    if (self->has_entries && !entries_judge(self)) return;
+    if (self->has_entries && !entries_sweep(self)) return;
     bool yields = is_dispatch_busy(subscription);
     if (yields && !self->due.count) return tick_later(self);
     read_more(self, yields);
@@ -266,11 +268,11 @@ static void step(struct queue_sweeper *self) {
 static void timer_fire(struct rt_timer *timer) {
     struct queue_sweeper *self = rt_container_of(timer, struct queue_sweeper, timer);
     self->is_busy = false;
-    step(self);
+    sweep_continue(self);
 }
 
-static void flush_run(struct rt_flush *flush) {
-    step(rt_container_of(flush, struct queue_sweeper, flush));
+static void on_flush(struct rt_flush *flush) {
+    sweep_continue(rt_container_of(flush, struct queue_sweeper, flush));
 }
 
 // LIFE
@@ -282,7 +284,7 @@ struct queue_sweeper *queue_sweeper_new(struct broker_subscription *subscription
     self->subscription = subscription;
     self->topic = subscription->topic;
     rt_timer_init(&self->timer, self->topic->loop, timer_fire, "broker.sweeper");
-    rt_flush_init(&self->flush, flush_run, "broker.sweeper");
+    rt_flush_init(&self->flush, on_flush, "broker.sweeper");
     queue_sweeper_rewind(self);
     return self;
 }

@@ -22,7 +22,7 @@ static rt_err properties_read(const struct queue_id_query *self, json_t **record
     return rt_json_parse(self->op.data, record, NULL);
 }
 
-static void answer(const struct queue_id_query *self, rt_err err) {
+static void query_complete(const struct queue_id_query *self, rt_err err) {
     json_t *record = NULL;
     if (err == RT_ENOTFOUND && self->is_partition && !broker_partitions_are_current(self->records))
         err = RT_EAGAIN;
@@ -36,7 +36,7 @@ static void answer(const struct queue_id_query *self, rt_err err) {
 
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct queue_id_query *self = rt_container_of(op, struct queue_id_query, op);
-    if (self->done) answer(self, err);
+    if (self->done) query_complete(self, err);
     rt_arena_fini(&self->arena);
     rt_free(self);
 }

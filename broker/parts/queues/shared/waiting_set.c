@@ -10,7 +10,7 @@ void queue_waiting_clear(struct queue_waiting_set *set) {
 }
 
 // The settings may have changed since an entry was added, so any level may have it.
-static bool has(const struct queue_waiting_set *set, uint64_t ordinal) {
+static bool has_ordinal(const struct queue_waiting_set *set, uint64_t ordinal) {
     for (unsigned level = 0; level < set->level_count; level++) {
         if (broker_ordinal_set_has(&set->levels[level], ordinal)) return true;
     }
@@ -20,7 +20,7 @@ static bool has(const struct queue_waiting_set *set, uint64_t ordinal) {
 void queue_waiting_add(struct queue_waiting_set *set,
                        const struct broker_subscription *subscription, uint64_t ordinal) {
     unsigned level = 0;
-    if (has(set, ordinal)) return;
+    if (has_ordinal(set, ordinal)) return;
     if (subscription->is_ranked && subscription->type == BROKER_SUB_SHARED)
         (void)broker_priority_of(subscription->topic, ordinal, &level);
     if (level >= set->level_count)

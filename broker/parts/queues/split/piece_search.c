@@ -4,8 +4,8 @@
 // them wait.
 enum { SCAN_MAX = 2 * BROKER_PIECES_MAX };
 
-static void finish(struct broker_piece_search *search, enum broker_piece_result result,
-                   rt_err err) {
+static void search_finish(struct broker_piece_search *search, enum broker_piece_result result,
+                          rt_err err) {
     struct broker_topic *topic = search->topic;
     search->result = result;
     search->done(search, err);
@@ -41,14 +41,14 @@ static void range_scan(struct broker_piece_search *search, uint64_t first, uint6
 // After the given entry, the first guess is that the pieces are consecutive.
 static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct broker_piece_search *search = rt_container_of(scan, struct broker_piece_search, scan);
-    if (err || !search->named.count) return finish(search, BROKER_PIECE_UNSPLIT, err);
+    if (err || !search->named.count) return search_finish(search, BROKER_PIECE_UNSPLIT, err);
     if (search->found) {
         search->ordinal = search->found;
-        return finish(search, BROKER_PIECE_FOUND, RT_OK);
+        return search_finish(search, BROKER_PIECE_FOUND, RT_OK);
     }
     if (search->is_scanning || search->index >= search->named.count ||
         search->index < search->named.index)
-        return finish(search, BROKER_PIECE_ABSENT, RT_OK);
+        return search_finish(search, BROKER_PIECE_ABSENT, RT_OK);
     const uint64_t last = broker_ledger_list_last(managed_ledger_spans(search->topic->log));
     const uint64_t guess = search->ordinal + search->index - search->named.index;
     const uint64_t farthest = search->ordinal + SCAN_MAX;

@@ -72,7 +72,7 @@ static bool trusts_all(const struct broker_topic *topic) {
 
 // Toggles `are_all`, and disconnects Key_Shared consumers: waiting or pending entries may belong to
 // another slot afterwards.
-static void trust_change(struct splitting *self) {
+static void key_trust_toggle(struct splitting *self) {
     struct broker_subscription *at = self->trusted.part.topic->subscriptions, *next;
     self->trusted.are_all = !self->trusted.are_all;
     for (; at; at = next) {
@@ -162,7 +162,7 @@ static enum broker_publish_decision batch_split(struct splitting *self, struct r
     if (!is_needed) return BROKER_PUBLISH_CONTINUE;
     self->has_waiting |= self->bytes >= WINDOW_BYTES;
     if (self->has_waiting) return BROKER_PUBLISH_WAIT;
-    if (broker_split_batch_make(&split, batch, topic->topics->spaces.settings.message_size_max)) {
+    if (broker_split_batch_build(&split, batch, topic->topics->spaces.settings.message_size_max)) {
         *pieces = batch_new(self, &split);
         broker_split_batch_fini(&split);
         return BROKER_PUBLISH_SPLIT;
@@ -207,7 +207,7 @@ static struct broker_pieces *on_nonpersistent_entry(struct broker_part *part,
     return pieces;
 }
 
-static void resume_run(struct rt_flush *flush) {
+static void on_resume_flush(struct rt_flush *flush) {
     struct splitting *self = rt_container_of(flush, struct splitting, resume);
     self->has_waiting = false;
     broker_topic_resume(self->trusted.part.topic);
@@ -215,7 +215,7 @@ static void resume_run(struct rt_flush *flush) {
 
 // LIFE
 
-static struct splitting *splitting_get(struct broker_topic *topic) {
+static struct splitting *splitting_get_or_create(struct broker_topic *topic) {
     struct splitting *self = splitting_of(topic);
     if (self) return self;
     self = RT_NEW(struct splitting);
@@ -223,23 +223,24 @@ static struct splitting *splitting_get(struct broker_topic *topic) {
     self->trusted.are_all = trusts_all(topic);
     topic->trusted_keys = &self->trusted;
     rt_list_init(&self->batches);
-    rt_flush_init(&self->resume, resume_run, "broker.split");
+    rt_flush_init(&self->resume, on_resume_flush, "broker.split");
     return self;
 }
 
 static void on_settings_change(struct broker_topic *topic) {
     bool is_on = broker_queue_splits(topic);
     if (!is_on && !splitting_of(topic)) return;
-    struct splitting *self = splitting_get(topic);
+    struct splitting *self = splitting_get_or_create(topic);
     self->is_on = is_on;
     self->is_outdated = true;
-    if (self->trusted.are_all != trusts_all(topic)) trust_change(self);
+    if (self->trusted.are_all != trusts_all(topic)) key_trust_toggle(self);
 }
 
 static void on_subscription_open(struct broker_subscription *subscription) {
     if (broker_queue_splits_for(subscription->topic, subscription))
-        splitting_get(subscription->topic)->is_on = true;
-    if (is_key_shared(subscription)) splitting_get(subscription->topic)->is_outdated = true;
+        splitting_get_or_create(subscription->topic)->is_on = true;
+    if (is_key_shared(subscription))
+        splitting_get_or_create(subscription->topic)->is_outdated = true;
 }
 
 static void on_consumer_added(struct broker_consumer *consumer) {
@@ -249,7 +250,7 @@ static void on_consumer_added(struct broker_consumer *consumer) {
     if (subscription->cursor && has_keys != is_key_shared(subscription))
         managed_cursor_set_number(subscription->cursor, KEY_SHARED_NUMBER, has_keys ? &yes : NULL);
     if (has_keys || splitting_of(subscription->topic))
-        splitting_get(subscription->topic)->is_outdated = true;
+        splitting_get_or_create(subscription->topic)->is_outdated = true;
 }
 
 static void before_subscription_close(struct broker_subscription *subscription, bool) {

@@ -53,12 +53,12 @@ struct splitter {
 
 // THE BATCH
 
-static bool is_source(struct rt_bytes pair) {
+static bool is_source_property(struct rt_bytes pair) {
     return rt_bytes_equal(broker_property_decode(pair).key,
                           RT_BYTES_LITERAL(BROKER_SOURCE_PROPERTY));
 }
 
-static void outside_read(struct splitter *self) {
+static void outer_metadata_read(struct splitter *self) {
     struct rt_reader r = rt_reader_over(self->facts.parts.metadata);
     struct proto_pb_item item;
     struct proto_ml_position position;
@@ -66,7 +66,8 @@ static void outside_read(struct splitter *self) {
         self->facts.is_replicated && broker_entry_source(self->facts.parts.metadata, &position);
     self->highest = (int64_t)self->facts.sequence;
     for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
-        if (item.number == PROTO_METADATA_PROPERTIES && has_source && is_source(item.bytes))
+        if (item.number == PROTO_METADATA_PROPERTIES && has_source &&
+            is_source_property(item.bytes))
             self->source = item.bytes;
         if (item.number == PROTO_METADATA_HIGHEST_SEQUENCE_ID) {
             self->is_unnumbered = item.value == PROTO_METADATA_UNNUMBERED;
@@ -87,7 +88,7 @@ static int64_t sequence_of(const struct splitter *self, uint32_t index) {
 
 // Chooses the tie for the marks of the pieces. Also raises `highest` to the sequence ids of the
 // messages.
-static enum broker_piece_tie tie_choose(struct splitter *self) {
+static enum broker_piece_tie sequence_mode_choose(struct splitter *self) {
     uint32_t count = self->messages.count;
     bool is_consecutive = true;
     for (uint32_t i = 0; i < count; i++) {
@@ -121,7 +122,7 @@ static void properties_write(const struct splitter *self, struct rt_bytes single
     struct proto_pb_item item;
     while (proto_pb_next(&r, &item)) {
         if (item.number != PROTO_SINGLE_PROPERTIES || item.wire != PROTO_PB_LENGTH) continue;
-        if (self->facts.is_replicated && is_source(item.bytes)) continue;
+        if (self->facts.is_replicated && is_source_property(item.bytes)) continue;
         broker_field_write_bytes(w, PROTO_METADATA_PROPERTIES, item.bytes);
     }
 }
@@ -146,8 +147,8 @@ static void own_fields_write(struct rt_bytes single, struct rt_writer *w) {
 
 // Only the last piece may raise the producer's sequence id to that of the batch. Otherwise the rest
 // of a batch that was stored in part would count as duplicates.
-static void highest_write(const struct splitter *self, const struct broker_piece_mark *mark,
-                          struct rt_writer *w) {
+static void highest_sequence_write(const struct splitter *self,
+                                   const struct broker_piece_mark *mark, struct rt_writer *w) {
     int64_t sequence = sequence_of(self, mark->index);
     bool is_last = mark->index + 1 == mark->count;
     bool is_early = sequence >= self->highest || mark->tie == BROKER_PIECE_TIED_TO_SOURCE;
@@ -157,8 +158,8 @@ static void highest_write(const struct splitter *self, const struct broker_piece
         broker_field_write_number(w, PROTO_METADATA_HIGHEST_SEQUENCE_ID, (uint64_t)self->highest);
 }
 
-static struct rt_bytes payload_make(struct splitter *self, struct rt_bytes value,
-                                    struct rt_writer *w) {
+static struct rt_bytes payload_compress(struct splitter *self, struct rt_bytes value,
+                                        struct rt_writer *w) {
     uint32_t codec = self->messages.compression;
     broker_field_write_number(w, PROTO_METADATA_UNCOMPRESSED_SIZE, value.size);
     if (value.size < COMPRESSED_MIN || !broker_payload_compress(codec, value, &self->compressed) ||
@@ -181,8 +182,8 @@ static void piece_write(struct splitter *self, const struct broker_piece_mark *m
         broker_field_write_bytes(&w, PROTO_METADATA_PROPERTIES, self->source);
     rt_write_bytes(&w, rt_buf_bytes(&self->back));
     own_fields_write(message->properties.metadata, &w);
-    highest_write(self, mark, &w);
-    struct rt_bytes payload = payload_make(self, message->value, &w);
+    highest_sequence_write(self, mark, &w);
+    struct rt_bytes payload = payload_compress(self, message->value, &w);
     broker_piece_mark_write(mark, &w);
     w = rt_writer_into(out);
     proto_pulsar_entry_head_encode(rt_buf_bytes(&self->metadata), payload, &w);
@@ -194,11 +195,11 @@ static void piece_write(struct splitter *self, const struct broker_piece_mark *m
 static bool pieces_write(struct splitter *self, struct broker_split_batch *split,
                          size_t piece_max) {
     uint32_t count = self->messages.count;
-    outside_read(self);
+    outer_metadata_read(self);
     // Each piece repeats the inherited fields, whose size the producer chooses.
     if (self->front.size + self->back.size > self->messages.plain_max / count) return false;
     split->mark = (struct broker_piece_mark){
-        .count = count, .batch = batch_checksum(self), .tie = tie_choose(self)};
+        .count = count, .batch = batch_checksum(self), .tie = sequence_mode_choose(self)};
     split->ends = rt_alloc_zero(count, sizeof(*split->ends));
     for (struct broker_piece_mark mark = split->mark; mark.index < count; mark.index++) {
         size_t begin = split->bytes.size;
@@ -216,8 +217,8 @@ static bool has_kafka_producer(const struct broker_entry_facts *facts) {
            broker_form_summarize(&facts->parts).producer_id >= 0;
 }
 
-bool broker_split_batch_make(struct broker_split_batch *split, struct rt_bytes batch,
-                             size_t message_size_max) {
+bool broker_split_batch_build(struct broker_split_batch *split, struct rt_bytes batch,
+                              size_t message_size_max) {
     enum { METADATA_ROOM = 1024 };  // within the padding that clients add to the limit of a frame
     struct splitter self = {.messages = {.plain_max = message_size_max > BROKER_PLAIN_BYTES_MAX
                                                           ? message_size_max

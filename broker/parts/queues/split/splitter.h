@@ -17,8 +17,8 @@ struct broker_split_batch {
 // Splits a batch. Returns false if it has to stay whole: it is encrypted or damaged, has more than
 // BROKER_PIECES_MAX messages, expands too much, or has a message that would be larger than
 // `message_size_max` on its own. Otherwise broker_split_batch_fini has to follow.
-bool broker_split_batch_make(struct broker_split_batch *split, struct rt_bytes batch,
-                             size_t message_size_max);
+bool broker_split_batch_build(struct broker_split_batch *split, struct rt_bytes batch,
+                              size_t message_size_max);
 void broker_split_batch_fini(struct broker_split_batch *split);
 
 #endif

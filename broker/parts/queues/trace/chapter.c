@@ -18,7 +18,7 @@ bool trace_range_has(struct trace_range range, struct proto_ml_position position
 }
 
 // Returns the distance to the next range; 1 or less if the two touch or overlap.
-static double distance_behind(const struct trace_ranges *ranges, unsigned index) {
+static double distance_to_next(const struct trace_ranges *ranges, unsigned index) {
     struct proto_ml_position from = ranges->items[index].last, to = ranges->items[index + 1].first;
     if (from.ledger == to.ledger) return (double)(to.entry - from.entry);
     return (double)(to.ledger - from.ledger) * LEDGER_DISTANCE;
@@ -37,14 +37,14 @@ void trace_ranges_add(struct trace_ranges *ranges, struct trace_range range) {
         ranges->items[at] = ranges->items[at - 1];
     ranges->items[at] = range;
     for (unsigned i = at ? at - 1 : 0; i + 1 < ranges->count && i <= at;) {
-        if (distance_behind(ranges, i) <= 1)
+        if (distance_to_next(ranges, i) <= 1)
             join_with_next(ranges, i);
         else
             i++;
     }
     if (ranges->count <= TRACE_RANGES_MAX) return;
     for (unsigned i = 1; i + 1 < ranges->count; i++) {
-        if (distance_behind(ranges, i) < distance_behind(ranges, closest)) closest = i;
+        if (distance_to_next(ranges, i) < distance_to_next(ranges, closest)) closest = i;
     }
     join_with_next(ranges, closest);
 }

@@ -31,7 +31,7 @@ static void load_waits_wake(struct trace_log *log) {
     }
 }
 
-static void failure_note(struct trace_log *log, const char *what, rt_err err) {
+static void failure_state_update(struct trace_log *log, const char *what, rt_err err) {
     if (err && !log->is_failing)
         rt_log_warn("broker", "a side log cannot be %s topic=%s log=%s err=%s", what,
                     log->owner->topic->full, log->kind, rt_err_name(err));
@@ -110,7 +110,7 @@ static void on_read(struct broker_side_read *read, rt_err err) {
     if (!err && (!read->count || broker_position_compare(read->records[0].position, read->from)))
         err = RT_ENOTFOUND;
     if (!err) err = record_load(log, &read->records[0], &next);
-    failure_note(log, "read", err);
+    failure_state_update(log, "read", err);
     if (!err) return load_from(log, next);
     // The chapters before a damaged record are given up.
     if (err == RT_ECORRUPT || err == RT_ENOTFOUND || err == RT_EUNSUPPORTED)
@@ -163,11 +163,11 @@ void trace_log_delete(struct broker_topic *topic, const char *kind) {
 
 static void write_finish(struct trace_log *log) {
     log->is_writing = false;
-    failure_note(log, "written", log->err);
+    failure_state_update(log, "written", log->err);
     log->events->written(log->owner, log->err);
 }
 
-static void refused_run(struct rt_task *task) {
+static void on_write_refused(struct rt_task *task) {
     struct trace_log *log = rt_container_of(task, struct trace_log, refused);
     struct broker_topic *topic = log->owner->topic;
     log->is_refusing = false;
@@ -183,7 +183,7 @@ static void refusal_defer(struct trace_log *log) {
     if (log->pending) return;
     log->is_refusing = true;
     broker_topic_hold(log->owner->topic);
-    rt_task_init(&log->refused, refused_run, "broker.trace_log");
+    rt_task_init(&log->refused, on_write_refused, "broker.trace_log");
     rt_defer(log->owner->topic->loop, &log->refused);
 }
 
@@ -256,7 +256,7 @@ void trace_log_write_body(struct trace_log *log, struct rt_bytes content) {
 
 void trace_log_end_chapter(struct trace_log *log, const struct trace_chapter *chapter) {
     write_begin(log, chapter);
-    trace_log_open_records(log, &log->ending);
+    trace_log_find_open_records(log, &log->ending);
     if (log->ending.body_count) return end_append(log);
     log->err = RT_EAGAIN;
     refusal_defer(log);
@@ -294,7 +294,7 @@ void trace_log_drop(struct trace_log *log, size_t count) {
 
 // READING
 
-void trace_log_open_records(const struct trace_log *log, struct trace_chapter *chapter) {
+void trace_log_find_open_records(const struct trace_log *log, struct trace_chapter *chapter) {
     const struct broker_ledger_list *spans = broker_side_log_spans(log->side);
     chapter->body_count = 0;
     if (!spans) return;

@@ -85,7 +85,7 @@ void trace_log_drop(struct trace_log *log, size_t count);
 // READING
 
 // Sets `body` and `body_count` to the records behind the last chapter; there may be none.
-void trace_log_open_records(const struct trace_log *log, struct trace_chapter *chapter);
+void trace_log_find_open_records(const struct trace_log *log, struct trace_chapter *chapter);
 // Returns the position of a chapter's body record in the side log, or TRACE_NO_POSITION if it was
 // deleted.
 struct proto_ml_position trace_log_body_position(const struct trace_log *log,

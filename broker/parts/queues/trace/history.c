@@ -85,7 +85,7 @@ static void gap_widen(struct trace_history *self, struct trace_event gap) {
     self->gap = gap;
 }
 
-static bool has_news(const struct trace_history *self) {
+static bool has_unwritten(const struct trace_history *self) {
     return !trace_events_are_empty(&self->events) || self->gap.kind != TRACE_EVENT_NONE;
 }
 
@@ -127,7 +127,7 @@ static void record_build(struct trace_history *self, bool is_last, struct rt_buf
 static bool is_chapter_complete(const struct trace_history *self) {
     struct trace_chapter records = {0};
     uint64_t age_max_ms = self->retention_ms / 4 < CHAPTER_MS ? self->retention_ms / 4 : CHAPTER_MS;
-    trace_log_open_records(self->log, &records);
+    trace_log_find_open_records(self->log, &records);
     return self->chapter.count && records.body_count &&
            (records.body_count >= CHAPTER_RECORDS || self->chapter_bytes >= CHAPTER_BYTES ||
             now_ms_of(self) >= self->chapter_began_ms + age_max_ms);
@@ -148,7 +148,7 @@ static void write_next(struct trace_history *self) {
         self->has_written = true;
         trace_log_end_chapter(self->log, &(struct trace_chapter){.end_ms = now_ms_of(self),
                                                                  .entries = self->chapter});
-    } else if (has_news(self)) {
+    } else if (has_unwritten(self)) {
         record_write(self);
     }
 }
@@ -157,7 +157,7 @@ static void write_next(struct trace_history *self) {
 // record claims that no event is missing.
 static void write_schedule(struct trace_history *self) {
     bool is_urgent = !self->has_written || self->events.bytes.size >= WRITE_BYTES;
-    if (self->log->is_writing || !self->log->is_loaded || !has_news(self)) return;
+    if (self->log->is_writing || !self->log->is_loaded || !has_unwritten(self)) return;
     if (is_urgent && !self->log->is_failing)
         rt_timer_after(&self->timer, 0);
     else if (!rt_timer_is_armed(&self->timer))
@@ -359,7 +359,7 @@ static void on_periodic_check(struct broker_part *part) {
 
 static void history_finish(struct trace_history *self) {
     bool has_grown = broker_position_compare(newest_of(self), self->opened_at) > 0;
-    if (!self->has_written && !has_news(self) && !has_grown) return history_stop(self);
+    if (!self->has_written && !has_unwritten(self) && !has_grown) return history_stop(self);
     if (!self->log->is_loaded) {
         trace_log_write_loss(self->log);
     } else {
@@ -374,17 +374,17 @@ static void history_finish(struct trace_history *self) {
 
 // Returns whether closing has to wait. Entries in flight are still stored when the topic closes,
 // and a log that is being loaded takes no events yet.
-static bool close_waits(const struct trace_history *self) {
+static bool must_delay_close(const struct trace_history *self) {
     struct managed_stats stats;
     if (self->log->is_failing || self->closing_ms >= CLOSE_WAIT_MS) return false;
     managed_ledger_stats(self->part.topic->log, &stats);
-    return stats.pending_adds || (!self->log->is_loaded && has_news(self));
+    return stats.pending_adds || (!self->log->is_loaded && has_unwritten(self));
 }
 
 static void closing_fire(struct rt_timer *timer) {
     struct trace_history *self = rt_container_of(timer, struct trace_history, closing);
     self->closing_ms += CLOSE_POLL_MS;
-    if (close_waits(self)) return rt_timer_after(timer, CLOSE_POLL_MS * RT_NS_PER_MS);
+    if (must_delay_close(self)) return rt_timer_after(timer, CLOSE_POLL_MS * RT_NS_PER_MS);
     history_finish(self);
     broker_topic_drop(self->part.topic);
 }
@@ -392,7 +392,7 @@ static void closing_fire(struct rt_timer *timer) {
 static void on_topic_close(struct broker_part *part, bool deletes) {
     struct trace_history *self = history_of(part);
     if (!self->log || deletes) return history_stop(self);
-    if (!close_waits(self)) return history_finish(self);
+    if (!must_delay_close(self)) return history_finish(self);
     broker_topic_hold(part->topic);
     rt_timer_init(&self->closing, part->topic->loop, closing_fire, "broker.history_close");
     rt_timer_after(&self->closing, CLOSE_POLL_MS * RT_NS_PER_MS);

@@ -43,13 +43,14 @@ static uint64_t difference_read(struct rt_reader *r, uint64_t base) {
     return base + (uint64_t)rt_read_signed_varint(r);
 }
 
-static void step_write(struct rt_writer *w, struct proto_ml_position to,
-                       struct proto_ml_position from) {
+static void position_delta_write(struct rt_writer *w, struct proto_ml_position to,
+                                 struct proto_ml_position from) {
     difference_write(w, (uint64_t)to.ledger, (uint64_t)from.ledger);
     difference_write(w, (uint64_t)to.entry, (uint64_t)from.entry);
 }
 
-static struct proto_ml_position step_read(struct rt_reader *r, struct proto_ml_position from) {
+static struct proto_ml_position position_delta_read(struct rt_reader *r,
+                                                    struct proto_ml_position from) {
     int64_t ledger = (int64_t)difference_read(r, (uint64_t)from.ledger);
     return (struct proto_ml_position){ledger, (int64_t)difference_read(r, (uint64_t)from.entry)};
 }
@@ -57,7 +58,7 @@ static struct proto_ml_position step_read(struct rt_reader *r, struct proto_ml_p
 // WRITING
 
 // Returns the number of the event's texts, and stores them if they are new.
-static uint32_t party_number(struct trace_events_writer *writer, const struct trace_event *event) {
+static uint32_t party_intern(struct trace_events_writer *writer, const struct trace_event *event) {
     struct rt_buf *texts = &writer->texts;
     struct rt_writer w = rt_writer_into(texts);
     struct trace_party *party = NULL;
@@ -87,8 +88,8 @@ void trace_events_flush(struct trace_events_writer *writer) {
     if (event->kind == TRACE_EVENT_NONE) return;
     rt_write_u8(&w, (uint8_t)event->kind);
     rt_write_varint(&w, writer->held_party);
-    step_write(&w, event->entries.first, writer->position);
-    step_write(&w, event->entries.last, event->entries.first);
+    position_delta_write(&w, event->entries.first, writer->position);
+    position_delta_write(&w, event->entries.last, event->entries.first);
     difference_write(&w, event->time_ms, writer->time_ms);
     rt_write_varint(&w, event->count);
     if (event->kind == TRACE_EVENT_MOVED) trace_position_write(&w, event->copy);
@@ -98,15 +99,15 @@ void trace_events_flush(struct trace_events_writer *writer) {
     writer->held.kind = TRACE_EVENT_NONE;
 }
 
-static bool continues(const struct trace_event *held, const struct trace_event *event) {
+static bool extends_held_event(const struct trace_event *held, const struct trace_event *event) {
     return event->kind == held->kind && event->kind != TRACE_EVENT_MOVED &&
            event->time_ms == held->time_ms && event->count == held->count &&
            !broker_position_compare(event->entries.first, broker_position_next(held->entries.last));
 }
 
 void trace_events_add(struct trace_events_writer *writer, const struct trace_event *event) {
-    uint32_t party = party_number(writer, event);
-    if (party == writer->held_party && continues(&writer->held, event)) {
+    uint32_t party = party_intern(writer, event);
+    if (party == writer->held_party && extends_held_event(&writer->held, event)) {
         writer->held.entries.last = event->entries.last;
         return;
     }
@@ -163,8 +164,8 @@ rt_err trace_events_next(struct trace_events_reader *reader, struct trace_event 
     if (kind >= TRACE_EVENT_END || !texts_read(reader, rt_read_varint(r), event))
         return RT_ECORRUPT;
     event->kind = (enum trace_event_kind)kind;
-    event->entries.first = reader->position = step_read(r, reader->position);
-    event->entries.last = step_read(r, event->entries.first);
+    event->entries.first = reader->position = position_delta_read(r, reader->position);
+    event->entries.last = position_delta_read(r, event->entries.first);
     event->time_ms = reader->time_ms = difference_read(r, reader->time_ms);
     event->count = rt_read_varint(r);
     event->copy = kind == TRACE_EVENT_MOVED ? trace_position_read(r) : TRACE_NO_POSITION;

@@ -5,7 +5,7 @@
 
 enum { READ_COUNT = 16 };
 
-static bool is_late(const struct trace_history_search *self) {
+static bool is_past_deadline(const struct trace_history_search *self) {
     return rt_loop_now(self->topic->loop) >= self->deadline_ns;
 }
 
@@ -47,7 +47,7 @@ static void record_report(struct trace_history_search *self, struct rt_bytes byt
 
 // READING
 
-static void finish(struct trace_history_search *self) {
+static void search_finish(struct trace_history_search *self) {
     for (size_t i = 0; i < sizeof(self->unstored) / sizeof(self->unstored[0]); i++) {
         events_report(self, rt_buf_bytes(&self->unstored[i]));
         rt_buf_fini(&self->unstored[i]);
@@ -57,7 +57,7 @@ static void finish(struct trace_history_search *self) {
     self->done(self);
 }
 
-static struct trace_range *stretch_of(const struct trace_history_search *self) {
+static struct trace_range *current_range(const struct trace_history_search *self) {
     if (self->stretch_at >= self->stretches.size / sizeof(struct trace_range)) return NULL;
     return (struct trace_range *)(void *)self->stretches.data + self->stretch_at;
 }
@@ -66,7 +66,7 @@ static void read_next(struct trace_history_search *self);
 
 static void on_read(struct broker_side_read *read, rt_err err) {
     struct trace_history_search *self = rt_container_of(read, struct trace_history_search, read);
-    struct trace_range *stretch = stretch_of(self);
+    struct trace_range *stretch = current_range(self);
     unsigned used = 0;
     for (; !err && used < read->count && trace_range_has(*stretch, read->records[used].position);
          used++) {
@@ -80,17 +80,18 @@ static void on_read(struct broker_side_read *read, rt_err err) {
 
 static void read_next(struct trace_history_search *self) {
     const struct trace_history *history = trace_history_of(self->topic);
-    const struct trace_range *stretch = stretch_of(self);
-    if (stretch && (!history || is_late(self))) self->err = history ? RT_ETIMEDOUT : RT_ECLOSED;
-    if (!stretch || !history || is_late(self)) return finish(self);
+    const struct trace_range *stretch = current_range(self);
+    if (stretch && (!history || is_past_deadline(self)))
+        self->err = history ? RT_ETIMEDOUT : RT_ECLOSED;
+    if (!stretch || !history || is_past_deadline(self)) return search_finish(self);
     self->read = (struct broker_side_read){.from = stretch->first, .count_max = READ_COUNT};
     broker_side_log_read(history->log->side, &self->read, on_read);
 }
 
 // PLANNING. The search sees the history as it is in one turn.
 
-static void chapter_consider(struct trace_history_search *self, const struct trace_log *log,
-                             const struct trace_chapter *chapter) {
+static void chapter_add_if_match(struct trace_history_search *self, const struct trace_log *log,
+                                 const struct trace_chapter *chapter) {
     size_t i = 0;
     while (i < self->count && !trace_ranges_have(&chapter->entries, self->positions[i])) i++;
     if (i == self->count || !chapter->body_count) return;
@@ -99,7 +100,7 @@ static void chapter_consider(struct trace_history_search *self, const struct tra
     rt_buf_append(&self->stretches, RT_BYTES(&stretch, sizeof(stretch)));
 }
 
-static void plan(struct trace_history_search *self, struct trace_history *history) {
+static void reads_plan(struct trace_history_search *self, struct trace_history *history) {
     const struct trace_log *log = history->log;
     struct trace_chapter open = {.entries = history->chapter};
     trace_events_flush(&history->events);
@@ -110,19 +111,19 @@ static void plan(struct trace_history_search *self, struct trace_history *histor
         self->err = RT_EUNREACHABLE;
         return;
     }
-    for (size_t i = 0; i < log->count; i++) chapter_consider(self, log, &log->chapters[i]);
-    trace_log_open_records(log, &open);
-    chapter_consider(self, log, &open);
+    for (size_t i = 0; i < log->count; i++) chapter_add_if_match(self, log, &log->chapters[i]);
+    trace_log_find_open_records(log, &open);
+    chapter_add_if_match(self, log, &open);
 }
 
 static void timer_fire(struct rt_timer *timer) {
     struct trace_history_search *self = rt_container_of(timer, struct trace_history_search, timer);
     struct trace_history *history = trace_history_of(self->topic);
     trace_log_wait_end(&self->load_wait);
-    if (history && !history->log->is_loaded && !history->log->is_failing && !is_late(self))
+    if (history && !history->log->is_loaded && !history->log->is_failing && !is_past_deadline(self))
         return trace_log_await_load(history->log, &self->load_wait, timer, self->deadline_ns);
     if (history)
-        plan(self, history);
+        reads_plan(self, history);
     else
         self->err = RT_ECLOSED;
     read_next(self);

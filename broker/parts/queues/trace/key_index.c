@@ -38,9 +38,9 @@ const struct trace_key_index *trace_key_index_of(const struct broker_topic *topi
 
 // INDEXING
 
-static void follow(struct trace_key_index *self);
+static void index_catch_up(struct trace_key_index *self);
 
-static void run_write(struct trace_key_index *self) {
+static void key_run_write(struct trace_key_index *self) {
     struct rt_buf pieces[TRACE_PIECES_MAX] = {0};
     const struct trace_chapter chapter = {
         .signature = signature_of(self),
@@ -136,19 +136,19 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
         self->is_read_failing = true;
         rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     }
-    follow(self);
+    index_catch_up(self);
     broker_topic_drop(self->part.topic);
 }
 
 static const struct managed_scan_calls scan_calls = {
     .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned, .on_entries = entries_add};
 
-static void follow(struct trace_key_index *self) {
+static void index_catch_up(struct trace_key_index *self) {
     struct broker_topic *topic = self->part.topic;
     if (!is_ready(self) || self->is_reading || rt_timer_is_armed(&self->retry) ||
         topic->state != BROKER_TOPIC_READY)
         return;
-    if (self->is_run_complete) return run_write(self);
+    if (self->is_run_complete) return key_run_write(self);
     uint64_t first = broker_ledger_list_first(spans_of(self));
     if (self->next <= first) self->next = first + 1;
     if (self->next > broker_ledger_list_last(spans_of(self))) return;
@@ -158,11 +158,11 @@ static void follow(struct trace_key_index *self) {
 }
 
 static void retry_fire(struct rt_timer *timer) {
-    follow(rt_container_of(timer, struct trace_key_index, retry));
+    index_catch_up(rt_container_of(timer, struct trace_key_index, retry));
 }
 
 static void on_dispatch_wake(struct broker_part *part) {
-    follow(index_of(part));
+    index_catch_up(index_of(part));
 }
 
 static void on_written(struct broker_part *part, rt_err err) {
@@ -170,7 +170,7 @@ static void on_written(struct broker_part *part, rt_err err) {
     if (err) return rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     trace_key_run_clear(&self->run);
     self->is_run_complete = false;
-    follow(self);
+    index_catch_up(self);
 }
 
 // TRIMMING
@@ -205,7 +205,7 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     self->is_run_complete |=
         broker_ledger_list_at(spans, spans->count - 1)->ledger != run->first.ledger ||
         rt_loop_now(part->topic->loop) - self->run_began_ns >= RUN_AGE_NS;
-    follow(self);
+    index_catch_up(self);
     return true;
 }
 
@@ -230,7 +230,7 @@ static void index_rebuild(struct trace_key_index *self) {
 }
 
 // Whether the stored runs are in order, and have the properties that are wanted now.
-static bool runs_fit(const struct trace_key_index *self) {
+static bool runs_are_valid(const struct trace_key_index *self) {
     struct proto_ml_position before = TRACE_NO_POSITION;
     for (size_t i = 0; i < self->log->count; i++) {
         const struct trace_chapter *chapter = &self->log->chapters[i];
@@ -247,13 +247,13 @@ static void on_loaded(struct broker_part *part, struct rt_bytes tail) {
     struct trace_key_index *self = index_of(part);
     const struct trace_log *log = self->log;
     (void)tail;  // a piece of a run that was not completed
-    if (!runs_fit(self)) return index_rebuild(self);
+    if (!runs_are_valid(self)) return index_rebuild(self);
     if (log->count) {
         const struct trace_chapter *last = &log->chapters[log->count - 1];
         self->next = broker_ordinal_upto(spans_of(self), last->entries.items[0].last) + 1;
     }
     runs_trim(part);
-    follow(self);
+    index_catch_up(self);
 }
 
 static struct trace_key_index *index_add(struct broker_topic *topic) {

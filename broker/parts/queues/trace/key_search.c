@@ -24,7 +24,7 @@ struct trace_lookup {
     bool has_failed;
 };
 
-static void step(struct trace_key_search *self);
+static void search_advance(struct trace_key_search *self);
 
 static const struct broker_ledger_list *spans_of(const struct trace_key_search *self) {
     return managed_ledger_spans(self->topic->log);
@@ -38,8 +38,8 @@ static uint64_t ordinal_before(const struct trace_key_search *self,
 }
 
 // Moves the search past `position`, and adds the entries up to there to `counter`.
-static void advance(struct trace_key_search *self, struct proto_ml_position position,
-                    uint64_t *counter) {
+static void position_advance(struct trace_key_search *self, struct proto_ml_position position,
+                             uint64_t *counter) {
     if (broker_position_compare(position, self->from) < 0) return;
     *counter += broker_ordinal_upto(spans_of(self), position) - ordinal_before(self, self->from);
     self->from = broker_position_next(position);
@@ -70,7 +70,7 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct trace_key_search *self = rt_container_of(scan, struct trace_key_search, scan);
     if (self->topic->state == BROKER_TOPIC_READY &&
         !managed_ledger_has_dropped(self->topic->log, gap.first))
-        advance(self, broker_position_of(spans_of(self), gap.last), &self->lost);
+        position_advance(self, broker_position_of(spans_of(self), gap.last), &self->lost);
     return true;
 }
 
@@ -81,7 +81,7 @@ static void on_entries(struct managed_scan *scan, const struct managed_read *rea
     size_t bytes = 0;
     for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++) {
         bytes += entry_examine(self, &read->entries[i], &messages);
-        advance(self, read->entries[i].position, counter);
+        position_advance(self, read->entries[i].position, counter);
         if (self->has_enough || bytes >= TURN_BYTES) break;
     }
     broker_entry_messages_fini(&messages);
@@ -93,7 +93,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
         self->err = RT_ECLOSED;
     else if (err && !managed_ledger_has_dropped(self->topic->log, scan->next))
         self->err = err;
-    step(self);
+    search_advance(self);
 }
 
 static void entries_read(struct trace_key_search *self, uint64_t first, uint64_t count) {
@@ -125,7 +125,7 @@ static void candidates_collect(struct trace_lookup *lookup, struct rt_bytes item
     }
 }
 
-static void on_piece(struct broker_side_read *read, rt_err err) {
+static void on_piece_read(struct broker_side_read *read, rt_err err) {
     struct trace_lookup *lookup = rt_container_of(read, struct trace_lookup, read);
     struct trace_record record = {0};
     lookup->has_failed = err || !read->count ||
@@ -133,7 +133,7 @@ static void on_piece(struct broker_side_read *read, rt_err err) {
                          trace_record_decode(rt_slice_bytes(read->records[0].payload), &record) ||
                          record.kind != TRACE_RECORD_BODY;
     if (!lookup->has_failed) candidates_collect(lookup, record.content);
-    if (!--lookup->search->lookups_pending) step(lookup->search);
+    if (!--lookup->search->lookups_pending) search_advance(lookup->search);
 }
 
 static struct trace_lookup *lookup_add(struct trace_key_search *self, struct trace_range range,
@@ -158,7 +158,7 @@ static void pieces_read(struct trace_key_search *self, const struct trace_log *l
             trace_log_body_position(log, chapter, trace_piece_of(self->hash, chapter->body_count));
         lookup->read.count_max = 1;
         self->lookups_pending++;
-        broker_side_log_read(log->side, &lookup->read, on_piece);
+        broker_side_log_read(log->side, &lookup->read, on_piece_read);
     }
 }
 
@@ -176,7 +176,7 @@ static bool lookup_continue(struct trace_key_search *self, struct trace_lookup *
     if (lookup->has_failed) {
         lookup_give_up(self, lookup);
     } else if (lookup->verified == lookup->count) {
-        advance(self, lookup->range.last, &self->indexed);
+        position_advance(self, lookup->range.last, &self->indexed);
         self->lookup_at = lookup->is_cut ? self->lookup_count : self->lookup_at + 1;
     } else {
         const struct trace_hit hit = {
@@ -190,7 +190,7 @@ static bool lookup_continue(struct trace_key_search *self, struct trace_lookup *
             return false;
         } else {
             if (index && index->keep_ms) self->has_enough |= !self->found(self, &hit);
-            advance(self, hit.position, &self->indexed);
+            position_advance(self, hit.position, &self->indexed);
         }
     }
     self->opaque += lookup->has_failed ? 0 : lookup->opaque_count;
@@ -228,9 +228,9 @@ static const struct trace_key_index *index_of(const struct trace_key_search *sel
 enum source { FROM_NOTHING, FROM_CHAPTER, FROM_NEWEST_RUN };
 
 // Finds the next run. `first` becomes its first entry.
-static enum source run_next(const struct trace_key_search *self,
-                            const struct trace_key_index *index, size_t *chapter,
-                            struct proto_ml_position *first) {
+static enum source next_run_find(const struct trace_key_search *self,
+                                 const struct trace_key_index *index, size_t *chapter,
+                                 struct proto_ml_position *first) {
     if (!index || !index->log->is_loaded) return FROM_NOTHING;
     *chapter = chapter_next(self, index);
     if (*chapter < index->log->count) {
@@ -244,34 +244,36 @@ static enum source run_next(const struct trace_key_search *self,
     return FROM_NEWEST_RUN;
 }
 
-static bool is_late(const struct trace_key_search *self) {
+static bool is_past_deadline(const struct trace_key_search *self) {
     return rt_loop_now(self->topic->loop) >= self->deadline_ns;
 }
 
 // If thinning has dropped the entry `first`, skips the rest of its ledger, but no further than
 // `last`.
-static bool thinned_pass(struct trace_key_search *self, uint64_t first, uint64_t last) {
+static bool thinned_skip(struct trace_key_search *self, uint64_t first, uint64_t last) {
     uint64_t end = managed_ledger_thinned_upto(self->topic->log, first), uncounted = 0;
-    if (end) advance(self, broker_position_of(spans_of(self), end < last ? end : last), &uncounted);
+    if (end)
+        position_advance(self, broker_position_of(spans_of(self), end < last ? end : last),
+                         &uncounted);
     return end != 0;
 }
 
 // Starts the next read. Returns false if it has started one, and true if the caller goes on.
-static bool plan(struct trace_key_search *self) {
+static bool lookups_plan(struct trace_key_search *self) {
     const struct trace_key_index *index = index_of(self);
     struct proto_ml_position first = TRACE_NO_POSITION;
     size_t chapter = 0;
     self->lookup_at = self->lookup_count = 0;
-    if (index && !index->log->is_loaded && !index->log->is_failing && !is_late(self)) {
+    if (index && !index->log->is_loaded && !index->log->is_failing && !is_past_deadline(self)) {
         trace_log_await_load(index->log, &self->load_wait, &self->timer, self->deadline_ns);
         return false;
     }
-    enum source source = run_next(self, index, &chapter, &first);
+    enum source source = next_run_find(self, index, &chapter, &first);
     uint64_t done = ordinal_before(self, self->from);
     uint64_t unindexed = source == FROM_NOTHING ? self->last : ordinal_before(self, first);
     if (unindexed > self->last) unindexed = self->last;
     if (done < unindexed) {
-        if (thinned_pass(self, done + 1, unindexed)) return true;
+        if (thinned_skip(self, done + 1, unindexed)) return true;
         uint64_t left = self->scan_max - self->scanned;
         self->has_enough = self->scanned >= self->scan_max;
         if (self->has_enough) return true;
@@ -292,13 +294,13 @@ static bool plan(struct trace_key_search *self) {
     return true;
 }
 
-static void step(struct trace_key_search *self) {
+static void search_advance(struct trace_key_search *self) {
     if (self->topic->state != BROKER_TOPIC_READY) self->err = RT_ECLOSED;
     while (!self->err && !self->has_enough && !self->has_reached_end &&
-           !(self->has_advanced && is_late(self))) {
+           !(self->has_advanced && is_past_deadline(self))) {
         bool goes_on = self->lookup_at < self->lookup_count
                            ? lookup_continue(self, &self->lookups[self->lookup_at])
-                           : plan(self);
+                           : lookups_plan(self);
         if (!goes_on) return;
     }
     rt_free(self->lookups);
@@ -311,15 +313,15 @@ static void step(struct trace_key_search *self) {
 static void timer_fire(struct rt_timer *timer) {
     struct trace_key_search *self = rt_container_of(timer, struct trace_key_search, timer);
     trace_log_wait_end(&self->load_wait);
-    step(self);
+    search_advance(self);
 }
 
 // After an error the time search gives a position that is too early, which only costs extra reads.
-static void on_time(struct broker_search *search) {
+static void on_time_found(struct broker_search *search) {
     struct trace_key_search *self = rt_container_of(search, struct trace_key_search, time_search);
     if (search->ordinal - 1 > broker_ledger_list_first(spans_of(self)))
         self->from = broker_position_next(broker_position_of(spans_of(self), search->ordinal - 1));
-    step(self);
+    search_advance(self);
 }
 
 void trace_key_search_start(struct trace_key_search *search) {
@@ -336,7 +338,7 @@ void trace_key_search_start(struct trace_key_search *search) {
     search->load_wait = (struct trace_log_wait){0};
     rt_timer_init(&search->timer, topic->loop, timer_fire, "broker.key_search");
     if (search->since_ms && !search->from.ledger && !search->from.entry)
-        broker_search_time(topic, &search->time_search, search->since_ms, on_time);
+        broker_search_time(topic, &search->time_search, search->since_ms, on_time_found);
     else
         rt_timer_after(&search->timer, 0);
 }

@@ -29,14 +29,15 @@ bool arrival_may_create(const struct arrival *self, const struct broker_topic *t
             HASH_COUNT(topic->subscriptions) < BROKER_MIRRORS_MAX);
 }
 
-const char *arrival_mark(const struct arrival *self) {
+const char *arrival_mark_name(const struct arrival *self) {
     uint64_t class = self->head.subscription.class;
     if (class == REPORT_OF_PULSAR) return NULL;
     return class == REPORT_OF_MIRROR ? BROKER_MIRROR_OFFSET : REPLICATION_SHARE_MARK;
 }
 
 // The mark of a share group is -1 from the creation of the cursor until here.
-static void group_note_copy(const struct arrival *self, struct broker_subscription *subscription) {
+static void group_mark_as_copy(const struct arrival *self,
+                               struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     const bool is_of_group = subscription->is_mirror || broker_label_is_of_leases(self->head.bytes);
     const bool is_tentative = is_of_group && self->head.subscription.kinship != REPORT_IS_COMMON;
@@ -50,16 +51,17 @@ static void group_note_copy(const struct arrival *self, struct broker_subscripti
     replication_cursor_flush(subscription->cursor);
 }
 
-void arrival_created(const struct arrival *self, struct broker_subscription *subscription) {
+void arrival_on_created(const struct arrival *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
         return;
     // Another cluster must not delete messages that it never had.
-    if (!broker_mirror_is_of_log_start(subscription)) replication_lacks_note_birth(subscription);
+    if (!broker_mirror_is_of_log_start(subscription))
+        replication_lacks_record_creation(subscription);
     if (!replication_is_group(subscription)) {
         (void)replicated_subscription_mark(subscription);
         return;
     }
-    group_note_copy(self, subscription);
+    group_mark_as_copy(self, subscription);
 }
 
 // Completes a copy after a crash between the creation of the cursor and the storing of its flags.
@@ -69,7 +71,7 @@ void arrival_resume(const struct arrival *self, struct broker_subscription *subs
     if (!subscription->cursor || self->head.subscription.class != REPORT_OF_SHARE_GROUP ||
         !managed_cursor_number(subscription->cursor, REPLICATION_SHARE_MARK, &mark) || mark > 0)
         return;
-    group_note_copy(self, subscription);
+    group_mark_as_copy(self, subscription);
 }
 
 // Resets the group to the start of the log. The sending cluster then reports all that the group has
@@ -92,7 +94,7 @@ static void mirror_delete(struct broker_subscription *mirror) {
     struct replication_group group = replication_group_load(mirror);
     group.epoch = 0;
     group_restart(mirror, &group, REPLICATION_GROUP_IS_DELETED);
-    traveller_commit_later(traveller_get(mirror), REPLICATION_COMMIT_PENDING);
+    traveller_commit_later(traveller_get_or_create(mirror), REPLICATION_COMMIT_PENDING);
 }
 
 // Applies another cluster's deletion of a group. The deletion may have been delayed while that
@@ -128,7 +130,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     const bool is_common = head->subscription.kinship == REPORT_IS_COMMON;
     if (positions_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
-        replication_note_conflict(subscription);
+        replication_record_conflict(subscription);
         return false;
     }
     if (self->deleted_ms || is_common || !replication_is_group(subscription) ||
@@ -138,7 +140,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         if (traveller_find(subscription)) traveller_find(subscription)->is_in_conflict = false;
         return !self->deleted_ms;
     }
-    if (!replication_position_travels(subscription)) return false;
+    if (!replication_position_is_replicated(subscription)) return false;
     struct replication_group group = replication_group_load(subscription);
     if (is_common && (group.flags & REPLICATION_GROUP_IS_TENTATIVE)) {
         group.flags = (group.flags & ~REPLICATION_GROUP_IS_TENTATIVE) | REPLICATION_GROUP_IS_COMMON;
@@ -146,11 +148,11 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     }
     if (!is_common &&
         !(group.flags & (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE))) {
-        replication_note_conflict(subscription);
+        replication_record_conflict(subscription);
         return false;
     }
     if (!(group.flags & REPLICATION_GROUP_IS_TENTATIVE))
-        traveller_get(subscription)->is_in_conflict = false;
+        traveller_get_or_create(subscription)->is_in_conflict = false;
     if (self->deleted_ms) group_delete(self, subscription, &group);
     if (self->deleted_ms || head->subscription.epoch >= INT64_MAX) return false;
     int64_t epoch = (int64_t)head->subscription.epoch;
@@ -163,13 +165,13 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         group.heard_ms = (int64_t)head->subscription.moved_ms;
         replication_group_store(subscription, &group);
     }
-    replication_mirror_put_back(subscription);
+    replication_mirror_reset_to_trusted(subscription);
     return true;
 }
 
-void arrival_applied(const struct arrival *self, struct broker_subscription *subscription,
-                     bool is_done) {
-    struct traveller *traveller = traveller_get(subscription);
+void arrival_on_applied(const struct arrival *self, struct broker_subscription *subscription,
+                        bool is_done) {
+    struct traveller *traveller = traveller_get_or_create(subscription);
     traveller->done = broker_subscription_acks(subscription)->done;
     if (self->has_moved) traveller->is_active &= traveller->has_news;
     if (!replication_is_group(subscription)) return;

@@ -55,14 +55,14 @@ void replication_group_flag(struct broker_subscription *subscription, int64_t fl
     number_set(subscription->cursor, FLAGS, is_set ? former | flags : former & ~flags, 0);
 }
 
-static bool is_old(const struct broker_topic *topic, int64_t born_ms) {
+static bool predates_sharing(const struct broker_topic *topic, int64_t born_ms) {
     return born_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms;
 }
 
-void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms) {
+void replication_group_record_creation(struct broker_subscription *subscription, int64_t born_ms) {
     const struct broker_topic *topic = subscription->topic;
     if (!topic->settings.replicates || replication_groups_stay_local(topic) ||
-        is_old(topic, born_ms))
+        predates_sharing(topic, born_ms))
         return;
     replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
     replication_cursor_flush(subscription->cursor);  // no later move would set the flag again
@@ -74,7 +74,7 @@ bool replication_group_is_tentative(const struct broker_subscription *subscripti
 
 bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms) {
     if (!replication_group_is_tentative(subscription)) return false;
-    const bool takes = is_old(subscription->topic, born_ms);
+    const bool takes = predates_sharing(subscription->topic, born_ms);
     struct replication_group group = replication_group_load(subscription);
     group.flags = (group.flags & ~REPLICATION_GROUP_IS_TENTATIVE) | REPLICATION_GROUP_IS_COMMON;
     if (takes)
@@ -84,7 +84,7 @@ bool replication_group_claim(struct broker_subscription *subscription, int64_t b
 }
 
 // Returns the mark-delete position that the mirror should have at most.
-static uint64_t trusted_of(const struct broker_subscription *mirror) {
+static uint64_t trusted_ordinal_of(const struct broker_subscription *mirror) {
     const struct broker_ledger_list *spans = managed_ledger_spans(mirror->topic->log);
     const struct proto_ml_position position = replication_cursor_position(mirror->cursor, TRUSTED);
     if (!number_of(mirror->cursor, IS_WATCHED, 0)) return UINT64_MAX;
@@ -95,7 +95,7 @@ static uint64_t trusted_of(const struct broker_subscription *mirror) {
 
 bool replication_mirror_is_displaced(const struct broker_subscription *subscription) {
     return subscription->is_mirror &&
-           broker_subscription_acks(subscription)->done > trusted_of(subscription);
+           broker_subscription_acks(subscription)->done > trusted_ordinal_of(subscription);
 }
 
 void replication_mirror_trust(struct broker_subscription *subscription) {
@@ -107,9 +107,9 @@ void replication_mirror_trust(struct broker_subscription *subscription) {
                            broker_subscription_acks(subscription)->done));
 }
 
-void replication_mirror_put_back(struct broker_subscription *subscription) {
+void replication_mirror_reset_to_trusted(struct broker_subscription *subscription) {
     if (replication_mirror_is_displaced(subscription))
-        broker_subscription_reset(subscription, trusted_of(subscription));
+        broker_subscription_reset(subscription, trusted_ordinal_of(subscription));
 }
 
 bool replication_groups_stay_local(const struct broker_topic *topic) {
@@ -117,7 +117,7 @@ bool replication_groups_stay_local(const struct broker_topic *topic) {
 }
 
 // Another cluster must not influence a group that belongs to another namespace.
-bool replication_position_travels(const struct broker_subscription *subscription) {
+bool replication_position_is_replicated(const struct broker_subscription *subscription) {
     if (!replication_is_group(subscription)) return broker_subscription_is_replicated(subscription);
     if (replication_groups_stay_local(subscription->topic)) return false;
     return !(subscription->is_mirror &&
@@ -125,8 +125,8 @@ bool replication_position_travels(const struct broker_subscription *subscription
            !(number_of(subscription->cursor, FLAGS, 0) & STAYING_FLAGS);
 }
 
-bool replication_stored_group_travels(struct rt_bytes name, const struct proto_ml_number *numbers,
-                                      size_t count) {
+bool replication_stored_group_is_replicated(struct rt_bytes name,
+                                            const struct proto_ml_number *numbers, size_t count) {
     bool is_group = false;
     for (const struct proto_ml_number *at = numbers; count--; at++) {
         bool is_mirror = rt_bytes_equal(at->name, RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET));

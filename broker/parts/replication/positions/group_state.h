@@ -56,7 +56,7 @@ void replication_group_store(struct broker_subscription *subscription,
 void replication_group_flag(struct broker_subscription *subscription, int64_t flags, bool is_set);
 
 // Called when a group of this cluster, created at `born_ms`, has created the subscription.
-void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms);
+void replication_group_record_creation(struct broker_subscription *subscription, int64_t born_ms);
 // Called when a group of this cluster uses the subscription. Returns true if the group is old and
 // has taken over a tentative subscription; the caller then moves it to the group's own position.
 bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms);
@@ -66,16 +66,17 @@ bool replication_group_is_tentative(const struct broker_subscription *subscripti
 // longer says what was consumed. These functions do nothing with other subscriptions.
 bool replication_mirror_is_displaced(const struct broker_subscription *subscription);
 void replication_mirror_trust(struct broker_subscription *subscription);     // where it is now
-void replication_mirror_put_back(struct broker_subscription *subscription);  // if it is displaced
+void replication_mirror_reset_to_trusted(
+    struct broker_subscription *subscription);  // if it is displaced
 
 // Whether other clusters are told the position of a subscription of any kind.
-bool replication_position_travels(const struct broker_subscription *subscription);
+bool replication_position_is_replicated(const struct broker_subscription *subscription);
 // Whether the namespace is inherited (broker/records/namespace_sharing.h).
 bool replication_groups_stay_local(const struct broker_topic *topic);
-// Like replication_position_travels, from the numbers of a stored cursor. Returns false if they are
-// not a group's. Pure.
-bool replication_stored_group_travels(struct rt_bytes name, const struct proto_ml_number *numbers,
-                                      size_t count);
+// Like replication_position_is_replicated, from the numbers of a stored cursor. Returns false if
+// they are not a group's. Pure.
+bool replication_stored_group_is_replicated(struct rt_bytes name,
+                                            const struct proto_ml_number *numbers, size_t count);
 
 // Positions among the numbers of a cursor: NAME.ledger and NAME.entry. -1:-1 if there is none.
 struct proto_ml_position replication_cursor_position(const struct managed_cursor *cursor,

@@ -64,7 +64,7 @@ static struct broker_topic *topic_of(const struct intake *self) {
     return self->positions->part.topic;
 }
 
-static struct queued *first_of(const struct intake *self) {
+static struct queued *first_report_of(const struct intake *self) {
     return rt_container_of(self->queue.next, struct queued, link);
 }
 
@@ -132,7 +132,7 @@ static void item_keep(struct intake *self, const struct report_item *item) {
         *horizon = last;
 }
 
-static void item_take(struct intake *self, const struct report_item *item) {
+static void section_add_item(struct intake *self, const struct report_item *item) {
     struct section *section = &self->section;
     const struct entry_origin *origin = &item->origin;
     switch (item->kind) {
@@ -159,9 +159,9 @@ static void section_read(struct intake *self, const struct report_item *head) {
     struct section *section = &self->section;
     struct report_reader ahead = self->reader;
     struct report_item item;
-    section->arrival = (struct arrival){.cluster = first_of(self)->cluster, .head = *head};
+    section->arrival = (struct arrival){.cluster = first_report_of(self)->cluster, .head = *head};
     for (; !report_next(&ahead, &item) && item.kind != REPORT_SUBSCRIPTION; self->reader = ahead)
-        item_take(self, &item);
+        section_add_item(self, &item);
     if (section->items.size)
         qsort(section->items.data, section->items.size / sizeof(item), sizeof(item), item_compare);
     self->has_section = true;
@@ -182,7 +182,7 @@ static bool entry_await(struct intake *self, uint64_t ordinal) {
     return false;
 }
 
-static bool has_time(struct intake *self) {
+static bool work_quota_spend(struct intake *self) {
     if (self->work++ < TURN_ENTRIES) return true;
     rt_timer_after(&self->timer, 0);
     return false;
@@ -211,7 +211,7 @@ static bool range_ack(struct intake *self, uint64_t first, uint64_t last) {
 
 // Finds the run at `ordinal`, cut to a size that can be acknowledged in one turn.
 static bool run_find(struct intake *self, uint64_t ordinal, struct origin_run *run) {
-    if (!has_time(self)) return false;
+    if (!work_quota_spend(self)) return false;
     if (!origins_find(&self->positions->origins, ordinal, run)) return entry_await(self, ordinal);
     if (run->last - ordinal >= TURN_ENTRIES) run->last = ordinal + TURN_ENTRIES - 1;
     return true;
@@ -230,8 +230,8 @@ static void withheld_release(struct intake *self) {
 }
 
 // Returns the last entry of the run's origin that the sender may lack, or 0.
-static uint64_t run_lacked(const struct intake *self, const struct origin_run *run,
-                           struct broker_taken gap) {
+static uint64_t run_missing_until(const struct intake *self, const struct origin_run *run,
+                                  struct broker_taken gap) {
     if (run->kind == ORIGIN_VOID) return 0;
     const uint64_t lacked = replication_lacks_until(
         self->subscription, self->section.arrival.cluster, run->origin.cluster);
@@ -254,9 +254,9 @@ static bool position_apply(struct intake *self, uint64_t position) {
     }
     for (uint64_t at; (at = broker_acks_next_open(self->acks, *sifted + 1)) <= position;) {
         struct origin_run run = {.last = at + TURN_ENTRIES - 1, .kind = ORIGIN_VOID};
-        if (at <= doubtful ? !run_find(self, at, &run) : !has_time(self)) return false;
+        if (at <= doubtful ? !run_find(self, at, &run) : !work_quota_spend(self)) return false;
         if (at <= gap.before && run.last > gap.before) run.last = gap.before;
-        const uint64_t lacked = run_lacked(self, &run, gap);
+        const uint64_t lacked = run_missing_until(self, &run, gap);
         if (run.last > position) run.last = position;
         if (lacked < run.last)
             arrival->has_moved |= range_ack(self, lacked < at ? at : lacked + 1, run.last);
@@ -315,7 +315,7 @@ static bool run_match(struct intake *self, const struct origin_run *run) {
 
 // Marks the horizon of the run's cluster as passed if the run reaches it. A cluster's entries come
 // in order, and after its restore the ledgers have later dates.
-static void horizon_pass(struct section *section, const struct origin_run *run) {
+static void horizon_mark_if_passed(struct section *section, const struct origin_run *run) {
     struct horizon *horizon = horizon_find(section, run->origin.cluster);
     struct proto_ml_position last = run->origin.position;
     if (!horizon) return;
@@ -352,7 +352,7 @@ static bool items_apply(struct intake *self) {
         if (run.kind == ORIGIN_VOID && had_begun) (void)range_ack(self, run.first, run.last);
         if (run.kind == ORIGIN_NAMED && !run_match(self, &run)) return false;
         bool begins = !had_begun && has_begun(self);
-        if (run.kind == ORIGIN_NAMED && !begins) horizon_pass(section, &run);
+        if (run.kind == ORIGIN_NAMED && !begins) horizon_mark_if_passed(section, &run);
         section->at = begins ? 0 : run.last + 1;
     }
     return true;
@@ -360,7 +360,7 @@ static bool items_apply(struct intake *self) {
 
 // Moves a mirror past void entries. A group may have committed an offset after aborted records,
 // which no report names.
-static bool voids_pass(struct intake *self) {
+static bool void_entries_ack(struct intake *self) {
     const struct broker_subscription *mirror = self->subscription;
     struct origin_run run;
     if (!mirror->is_mirror || broker_mirror_is_of_log_start(mirror)) return true;
@@ -371,15 +371,15 @@ static bool voids_pass(struct intake *self) {
     return true;
 }
 
-static void intake_run(struct intake *self);
+static void intake_continue(struct intake *self);
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct intake *self = rt_container_of(wait, struct intake, creation);
     struct broker_topic *topic = topic_of(self);
     if (topic->state == BROKER_TOPIC_READY) {
-        if (!err) arrival_created(&self->section.arrival, wait->subscription);
+        if (!err) arrival_on_created(&self->section.arrival, wait->subscription);
         if (err) section_end(self);
-        intake_run(self);
+        intake_continue(self);
     }
     broker_topic_drop(topic);
 }
@@ -388,7 +388,7 @@ static bool subscription_create(struct intake *self) {
     struct broker_topic *topic = topic_of(self);
     const struct arrival *arrival = &self->section.arrival;
     if (!arrival_may_create(arrival, topic)) return true;
-    self->creation = (struct broker_wait){.done = on_created, .mark = arrival_mark(arrival)};
+    self->creation = (struct broker_wait){.done = on_created, .mark = arrival_mark_name(arrival)};
     broker_topic_hold(topic);
     broker_topic_subscribe(topic, arrival->head.bytes,
                            broker_ledger_list_first(managed_ledger_spans(topic->log)),
@@ -403,21 +403,21 @@ static bool section_apply(struct intake *self) {
     if (self->subscription->is_fenced) return !pause_begin(self);
     arrival_resume(arrival, self->subscription);
     if (!arrival_admit(arrival, self->subscription)) return true;
-    self->traveller = traveller_get(self->subscription);
-    traveller_look(self->traveller);
+    self->traveller = traveller_get_or_create(self->subscription);
+    traveller_detect_changes(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
     withheld_release(self);
     replication_hold_release(self->subscription, self->section.position);
     bool is_done =
-        position_apply(self, self->section.position) && items_apply(self) && voids_pass(self);
-    arrival_applied(arrival, self->subscription, is_done);
+        position_apply(self, self->section.position) && items_apply(self) && void_entries_ack(self);
+    arrival_on_applied(arrival, self->subscription, is_done);
     return is_done;
 }
 
 // THE QUEUE
 
 static void report_end(struct intake *self) {
-    struct queued *first = first_of(self);
+    struct queued *first = first_report_of(self);
     self->bytes -= first->report.size;
     self->is_open = self->tells_only_names = false;
     rt_list_remove(&first->link);
@@ -425,7 +425,7 @@ static void report_end(struct intake *self) {
 }
 
 static void item_next(struct intake *self) {
-    const struct queued *first = first_of(self);
+    const struct queued *first = first_report_of(self);
     struct report_item item;
     rt_err err = self->is_open ? RT_OK : report_open(&self->reader, first->report);
     self->is_open = true;
@@ -438,11 +438,11 @@ static void item_next(struct intake *self) {
     if (item.kind == REPORT_SUBSCRIPTION) section_read(self, &item);
 }
 
-static void intake_run(struct intake *self) {
+static void intake_continue(struct intake *self) {
     struct positions *positions = self->positions;
     self->work = self->wanted = 0;
     while (!rt_list_is_empty(&self->queue)) {
-        if (!has_time(self) || (self->has_section && !section_apply(self))) return;
+        if (!work_quota_spend(self) || (self->has_section && !section_apply(self))) return;
         section_end(self);
         item_next(self);
     }
@@ -451,7 +451,7 @@ static void intake_run(struct intake *self) {
 }
 
 static void timer_fire(struct rt_timer *timer) {
-    intake_run(rt_container_of(timer, struct intake, timer));
+    intake_continue(rt_container_of(timer, struct intake, timer));
 }
 
 void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_bytes report) {
@@ -475,7 +475,7 @@ void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_
     rt_list_push_back(&self->queue, &queued->link);
 }
 
-void intake_read_ended(struct positions *positions, rt_err err) {
+void intake_on_read_done(struct positions *positions, rt_err err) {
     struct intake *self = positions->intake;
     if (!self || !self->wanted) return;
     if (err && positions->origins.scan.next == self->wanted) {
@@ -483,7 +483,7 @@ void intake_read_ended(struct positions *positions, rt_err err) {
         if (pause_begin(self)) return;
         section_end(self);
     }
-    intake_run(self);
+    intake_continue(self);
 }
 
 void intake_close(struct positions *positions) {

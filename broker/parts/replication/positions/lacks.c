@@ -43,7 +43,7 @@ void replication_log_describe(const struct broker_topic *topic, struct proto_ml_
     }
 }
 
-static bool number_take(struct rt_bytes *text, int64_t *number) {
+static bool number_parse(struct rt_bytes *text, int64_t *number) {
     const uint8_t *end = text->size ? memchr(text->data, ' ', text->size) : NULL;
     if (!end) return false;
     struct rt_bytes digits = RT_BYTES(text->data, (size_t)(end - text->data));
@@ -55,12 +55,12 @@ bool replication_log_has(struct rt_bytes text, struct proto_ml_position position
                          uint64_t latest_ms) {
     struct proto_ml_position offered;
     int64_t ledger, date_ms, entries;
-    if (!number_take(&text, &offered.ledger) || !number_take(&text, &offered.entry) ||
+    if (!number_parse(&text, &offered.ledger) || !number_parse(&text, &offered.entry) ||
         broker_position_compare(offered, position) >= 0)
         return true;
     while (text.size) {
-        if (!number_take(&text, &ledger) || !number_take(&text, &date_ms) ||
-            !number_take(&text, &entries))
+        if (!number_parse(&text, &ledger) || !number_parse(&text, &date_ms) ||
+            !number_parse(&text, &entries))
             return true;
         if (ledger == position.ledger)
             return position.entry < entries && (uint64_t)date_ms <= latest_ms;
@@ -80,7 +80,7 @@ static struct proto_ml_position log_end(const struct broker_topic *topic) {
     return broker_ledger_list_end(managed_ledger_spans(topic->log));
 }
 
-void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start) {
+void replication_lacks_record_start(struct broker_subscription *cursor, uint64_t start) {
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
     managed_cursor_set_number(cursor->cursor, HAS_START, &yes);
     if (start <= broker_ledger_list_first(spans)) return;
@@ -88,7 +88,7 @@ void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t s
     replication_cursor_flush(cursor->cursor);
 }
 
-void replication_lacks_note_cursor(struct broker_subscription *cursor) {
+void replication_lacks_record_cursor(struct broker_subscription *cursor) {
     int64_t has_start = 0;
     if (!cursor->cursor || managed_cursor_number(cursor->cursor, HAS_START, &has_start)) return;
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
@@ -96,7 +96,7 @@ void replication_lacks_note_cursor(struct broker_subscription *cursor) {
     uint64_t start = broker_subscription_acks(cursor)->done;
     if (sent.ledger >= 0 && broker_ordinal_upto(spans, sent) < start)
         start = broker_ordinal_upto(spans, sent);
-    replication_lacks_note_start(cursor, start);
+    replication_lacks_record_start(cursor, start);
 }
 
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key) {
@@ -119,9 +119,9 @@ struct broker_subscription *replication_cursor_of(const struct broker_producer *
     return cursor;
 }
 
-struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
-                                                        struct proto_ml_position last,
-                                                        uint64_t latest_ms) {
+struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
+                                                          struct proto_ml_position last,
+                                                          uint64_t latest_ms) {
     const struct broker_topic *topic = producer->topic;
     struct broker_subscription *cursor = replication_cursor_of(producer);
     if (!cursor) return NULL;
@@ -139,7 +139,7 @@ struct broker_subscription *replication_lacks_note_loss(const struct broker_prod
     return cursor;
 }
 
-void replication_lacks_note_birth(struct broker_subscription *subscription) {
+void replication_lacks_record_creation(struct broker_subscription *subscription) {
     replication_cursor_position_set(subscription->cursor, BIRTH, log_end(subscription->topic));
 }
 

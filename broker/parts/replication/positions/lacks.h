@@ -32,19 +32,19 @@ struct rt_bytes replication_property_of(const struct broker_producer *producer, 
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer);
 
 // Records that a replicator's new cursor begins after the ordinal `start`.
-void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);
+void replication_lacks_record_start(struct broker_subscription *cursor, uint64_t start);
 // Called when a replicator begins to use its cursor. If an earlier release has not recorded the
 // cursor's start, all that it has passed counts as unsent, except for ledgers that are younger than
 // the cursor.
-void replication_lacks_note_cursor(struct broker_subscription *cursor);
+void replication_lacks_record_cursor(struct broker_subscription *cursor);
 // Records a loss that a replicator's producer reveals. Returns the changed cursor, which has to be
 // stored before that producer publishes, or NULL. The arguments are those of
 // broker_replication_admits.
-struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
-                                                        struct proto_ml_position last,
-                                                        uint64_t latest_ms);
+struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
+                                                          struct proto_ml_position last,
+                                                          uint64_t latest_ms);
 // Called when another cluster has just created the subscription.
-void replication_lacks_note_birth(struct broker_subscription *subscription);
+void replication_lacks_record_creation(struct broker_subscription *subscription);
 
 // Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`
 // for this subscription; 0: none. `origin` empty: of any cluster.

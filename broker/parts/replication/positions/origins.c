@@ -15,14 +15,14 @@ static struct origin_run *runs_of(const struct origins *self) {
     return (struct origin_run *)(void *)self->runs.data;
 }
 
-static size_t count_of(const struct origins *self) {
+static size_t run_count(const struct origins *self) {
     return self->runs.size / sizeof(struct origin_run);
 }
 
 // ONE ENTRY
 
 // Returns a lasting copy, or empty bytes if there are too many names.
-static struct rt_bytes cluster_keep(struct origins *self, struct rt_bytes name) {
+static struct rt_bytes cluster_name_intern(struct origins *self, struct rt_bytes name) {
     for (size_t i = 0; i < self->cluster_count; i++) {
         if (rt_bytes_equal(self->clusters[i], name)) return self->clusters[i];
     }
@@ -41,7 +41,7 @@ struct origin_run origins_of_entry(struct origins *self, const struct broker_ent
     if (!facts->is_replicated) return run;
     while (proto_pb_next(&r, &item)) {
         if (item.number == PROTO_METADATA_REPLICATED_FROM)
-            origin->cluster = cluster_keep(self, item.bytes);
+            origin->cluster = cluster_name_intern(self, item.bytes);
         if (item.number == BROKER_PIECE_FIELD)
             is_piece = broker_piece_mark_decode(item.bytes).tie == BROKER_PIECE_TIED_TO_SOURCE;
     }
@@ -54,8 +54,8 @@ struct origin_run origins_of_entry(struct origins *self, const struct broker_ent
 // THE RUNS
 
 // Returns the index of the first run that ends at or behind the ordinal.
-static size_t index_of(const struct origins *self, uint64_t ordinal) {
-    size_t low = 0, high = count_of(self);
+static size_t run_index_of(const struct origins *self, uint64_t ordinal) {
+    size_t low = 0, high = run_count(self);
     if (high && runs_of(self)[high - 1].last < ordinal) return high;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -68,17 +68,17 @@ static size_t index_of(const struct origins *self, uint64_t ordinal) {
 }
 
 // Keeps only the runs that were used within `age_max` steps of the clock.
-static void recent_keep(struct origins *self, uint32_t age_max) {
+static void old_runs_drop(struct origins *self, uint32_t age_max) {
     struct origin_run *runs = runs_of(self);
     size_t kept = 0;
-    for (size_t i = 0; i < count_of(self); i++) {
+    for (size_t i = 0; i < run_count(self); i++) {
         if (self->clock - runs[i].used < age_max) runs[kept++] = runs[i];
     }
     self->runs.size = kept * sizeof(*runs);
     if (!kept) rt_buf_fini(&self->runs);
 }
 
-static bool continues(const struct origin_run *run, const struct origin_run *next) {
+static bool run_is_continued_by(const struct origin_run *run, const struct origin_run *next) {
     if (run->last + 1 != next->first || run->kind != next->kind) return false;
     return run->kind != ORIGIN_NAMED ||
            (!entry_origin_compare_ledgers(&run->origin, &next->origin) &&
@@ -87,12 +87,13 @@ static bool continues(const struct origin_run *run, const struct origin_run *nex
 }
 
 static void run_add(struct origins *self, struct origin_run run) {
-    for (uint32_t age = 4 * RUNS_MAX; count_of(self) >= RUNS_MAX; age /= 2) recent_keep(self, age);
-    size_t at = index_of(self, run.first), count = count_of(self);
+    for (uint32_t age = 4 * RUNS_MAX; run_count(self) >= RUNS_MAX; age /= 2)
+        old_runs_drop(self, age);
+    size_t at = run_index_of(self, run.first), count = run_count(self);
     struct origin_run *runs = runs_of(self);
     if (at < count && runs[at].first <= run.first) return;
     if (at < count && runs[at].first <= run.last) run.last = runs[at].first - 1;
-    if (at && continues(&runs[at - 1], &run)) {
+    if (at && run_is_continued_by(&runs[at - 1], &run)) {
         runs[at - 1].last = run.last;
         runs[at - 1].used = self->clock;
         return;
@@ -115,8 +116,8 @@ void origins_add(struct origins *self, struct origin_run run, uint64_t ordinal,
 }
 
 bool origins_find(struct origins *self, uint64_t ordinal, struct origin_run *run) {
-    size_t at = index_of(self, ordinal);
-    if (at == count_of(self) || runs_of(self)[at].first > ordinal) return false;
+    size_t at = run_index_of(self, ordinal);
+    if (at == run_count(self) || runs_of(self)[at].first > ordinal) return false;
     runs_of(self)[at].used = self->clock;
     *run = runs_of(self)[at];
     if (run->kind == ORIGIN_NAMED) run->origin.position.entry += (int64_t)(ordinal - run->first);
@@ -125,7 +126,7 @@ bool origins_find(struct origins *self, uint64_t ordinal, struct origin_run *run
 }
 
 void origins_sweep(struct origins *self) {
-    recent_keep(self, self->clock - self->swept);
+    old_runs_drop(self, self->clock - self->swept);
     self->swept = self->clock++;
 }
 
@@ -137,7 +138,7 @@ void origins_fini(struct origins *self) {
 
 // READING
 
-static void entry_take(struct origins *self, const struct managed_entry *entry) {
+static void entry_origin_record(struct origins *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct origin_run run = {.kind = ORIGIN_UNKNOWN};
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
@@ -155,7 +156,7 @@ static void on_entries(struct managed_scan *scan, const struct managed_read *rea
     self->counted = read->first;
     self->messages = 0;
     for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++)
-        entry_take(self, &read->entries[i]);
+        entry_origin_record(self, &read->entries[i]);
 }
 
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
@@ -181,8 +182,8 @@ static const struct managed_scan_calls scan_calls = {
 
 void origins_read(struct origins *self, uint64_t ordinal) {
     if (self->is_reading) return;
-    size_t at = index_of(self, ordinal);
-    uint64_t end = at < count_of(self)
+    size_t at = run_index_of(self, ordinal);
+    uint64_t end = at < run_count(self)
                        ? runs_of(self)[at].first
                        : broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
     uint64_t count = end > ordinal ? end - ordinal : 1;

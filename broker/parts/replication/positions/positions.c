@@ -25,10 +25,11 @@ struct append {
 };
 
 // Returns NULL unless the subscription's position is being replicated now.
-static struct positions *ready_of(const struct broker_subscription *subscription) {
+static struct positions *ready_positions_of(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     bool is_ready = topic->settings.replicates && topic->state == BROKER_TOPIC_READY;
-    return is_ready && replication_position_travels(subscription) ? positions_of(topic) : NULL;
+    return is_ready && replication_position_is_replicated(subscription) ? positions_of(topic)
+                                                                        : NULL;
 }
 
 // SUBSCRIPTIONS
@@ -48,8 +49,8 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     if (self) positions_tick_later(self);
 }
 
-static void move_note(struct broker_subscription *subscription, bool goes_back) {
-    if (goes_back) traveller_look(traveller_get(subscription));
+static void group_move_record(struct broker_subscription *subscription, bool goes_back) {
+    if (goes_back) traveller_detect_changes(traveller_get_or_create(subscription));
     struct replication_group group = replication_group_load(subscription);
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
     // A share group's time is rounded to seconds, so that not every acknowledgement changes the
@@ -59,16 +60,16 @@ static void move_note(struct broker_subscription *subscription, bool goes_back) 
     if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
     replication_group_store(subscription, &group);
     if (goes_back) {
-        traveller_moved(traveller_get(subscription));
+        traveller_on_cursor_reset(traveller_get_or_create(subscription));
         replication_cursor_flush(subscription->cursor);
     }
-    broker_subscription_note_consumed(subscription);
+    broker_subscription_record_consumed(subscription);
 }
 
-static void deletion_tell(struct broker_subscription *subscription) {
-    struct positions *self = ready_of(subscription);
+static void deletion_report(struct broker_subscription *subscription) {
+    struct positions *self = ready_positions_of(subscription);
     if (!self) return;
-    traveller_look(traveller_get(subscription));
+    traveller_detect_changes(traveller_get_or_create(subscription));
     const struct report_item head = reporter_head(subscription);
     report_add(&self->report, &head);
     struct report_item item = {.kind = REPORT_DELETED};
@@ -80,35 +81,36 @@ static void deletion_tell(struct broker_subscription *subscription) {
 
 static void on_cursor_reset(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
-    if (self) traveller_moved(self);
+    if (self) traveller_on_cursor_reset(self);
 }
 
-void broker_subscription_note_consumed(struct broker_subscription *subscription) {
-    struct positions *self = ready_of(subscription);
+void broker_subscription_record_consumed(struct broker_subscription *subscription) {
+    struct positions *self = ready_positions_of(subscription);
     if (!self) return;
-    struct traveller *traveller = traveller_get(subscription);
+    struct traveller *traveller = traveller_get_or_create(subscription);
     traveller->is_noted = true;
-    if (subscription->is_mirror) traveller_note_news(traveller);
+    if (subscription->is_mirror) traveller_mark_changed(traveller);
     positions_tick_later(self);
 }
 
-void replication_note_swept(struct broker_subscription *subscription, uint64_t done) {
+void replication_record_swept(struct broker_subscription *subscription, uint64_t done) {
     struct traveller *traveller = traveller_find(subscription);
     if (traveller && traveller->has_news && traveller->done == done)
         traveller->done = broker_subscription_acks(subscription)->done;
 }
 
-void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal) {
-    struct traveller *traveller = ready_of(subscription) ? traveller_get(subscription) : NULL;
-    if (traveller) traveller_look(traveller);
+void replication_record_retry(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct traveller *traveller =
+        ready_positions_of(subscription) ? traveller_get_or_create(subscription) : NULL;
+    if (traveller) traveller_detect_changes(traveller);
     if (!traveller || !traveller->is_active) return;
     (void)broker_ordinal_set_add(&traveller->retries, ordinal);
     traveller->has_news = true;
 }
 
-void replication_note_conflict(struct broker_subscription *subscription) {
+void replication_record_conflict(struct broker_subscription *subscription) {
     struct traveller *traveller =
-        positions_of(subscription->topic) ? traveller_get(subscription) : NULL;
+        positions_of(subscription->topic) ? traveller_get_or_create(subscription) : NULL;
     if (!traveller || traveller->is_in_conflict) return;
     rt_log_warn("broker",
                 "another cluster has another subscription of this name, whose position is "
@@ -120,8 +122,8 @@ void replication_note_conflict(struct broker_subscription *subscription) {
 // GROUPS
 
 void replication_group_moved(struct broker_subscription *subscription, bool goes_back) {
-    if (replication_is_group(subscription) && ready_of(subscription))
-        move_note(subscription, goes_back);
+    if (replication_is_group(subscription) && ready_positions_of(subscription))
+        group_move_record(subscription, goes_back);
 }
 
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
@@ -130,14 +132,14 @@ void replication_group_replicate(struct broker_subscription *subscription, bool 
     if (is_wanted)
         replication_group_flag(
             subscription, REPLICATION_GROUP_IS_TENTATIVE | REPLICATION_GROUP_IS_SEPARATE, false);
-    if (!ready_of(subscription)) return;
-    traveller_get(subscription)->is_in_conflict = false;
-    traveller_repeat(traveller_get(subscription));
-    broker_subscription_note_consumed(subscription);
+    if (!ready_positions_of(subscription)) return;
+    traveller_get_or_create(subscription)->is_in_conflict = false;
+    traveller_repeat(traveller_get_or_create(subscription));
+    broker_subscription_record_consumed(subscription);
 }
 
 void replication_group_deleted(struct broker_subscription *subscription) {
-    if (replication_is_group(subscription)) deletion_tell(subscription);
+    if (replication_is_group(subscription)) deletion_report(subscription);
 }
 
 void replication_serve_mirrors(struct broker_topics *topics, replication_commit_fn *commit,
@@ -156,7 +158,8 @@ void replication_mirror_committed(struct broker_subscription *mirror, bool is_do
 }
 
 void replication_mirror_commit_later(struct broker_subscription *mirror) {
-    if (ready_of(mirror)) traveller_commit_later(traveller_get(mirror), REPLICATION_COMMIT_PENDING);
+    if (ready_positions_of(mirror))
+        traveller_commit_later(traveller_get_or_create(mirror), REPLICATION_COMMIT_PENDING);
 }
 
 // THE TICK
@@ -167,11 +170,11 @@ static void tick_fire(struct rt_timer *timer) {
     if (topic->state != BROKER_TOPIC_READY) return positions_tick_later(self);
     self->has_travellers = false;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!ready_of(at)) continue;
+        if (!ready_positions_of(at)) continue;
         self->has_travellers = true;
-        traveller_look(traveller_get(at));
+        traveller_detect_changes(traveller_get_or_create(at));
     }
-    if (self->has_travellers && positions_have_partner(self)) (void)reporter_run(self);
+    if (self->has_travellers && positions_have_peer(self)) (void)reporter_report_all(self);
     reporter_send(self);
     bool is_committing = positions_commit(self);
     if (self->has_travellers || is_committing) positions_tick_later(self);
@@ -180,18 +183,18 @@ static void tick_fire(struct rt_timer *timer) {
 // After an error the next tick reads again.
 static void on_read(struct origins *origins, rt_err err) {
     struct positions *self = rt_container_of(origins, struct positions, origins);
-    bool reports = !err && positions_have_partner(self);
+    bool reports = !err && positions_have_peer(self);
     // Reporter and intake take turns at going first, and so at reading.
     bool reports_first = reports && (self->reports_first = !self->reports_first);
-    if (reports_first) (void)reporter_run(self);
-    intake_read_ended(self, err);
-    if (reports && !reports_first) (void)reporter_run(self);
+    if (reports_first) (void)reporter_report_all(self);
+    intake_on_read_done(self, err);
+    if (reports && !reports_first) (void)reporter_report_all(self);
 }
 
-void replication_positions_searched(struct broker_topic *topic) {
+void replication_positions_on_search_done(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
-    if (self && topic->state == BROKER_TOPIC_READY && positions_have_partner(self))
-        (void)reporter_run(self);
+    if (self && topic->state == BROKER_TOPIC_READY && positions_have_peer(self))
+        (void)reporter_report_all(self);
 }
 
 void replication_positions_repeat(struct broker_topic *topic) {
@@ -203,7 +206,7 @@ void replication_positions_repeat(struct broker_topic *topic) {
     positions_tick_later(self);
 }
 
-void replication_positions_note_lost(struct broker_topic *topic) {
+void replication_positions_record_lost(struct broker_topic *topic) {
     if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at)) traveller_find(at)->told_ns = rt_loop_now(topic->loop);
@@ -223,13 +226,13 @@ void replication_positions_repeat_lost(struct broker_topic *topic) {
 
 bool replication_positions_need_snapshots(const struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
-    return self && self->has_travellers && positions_have_partner(self);
+    return self && self->has_travellers && positions_have_peer(self);
 }
 
 // NEW ENTRIES
 
 // Returns the name of the cluster that has sent the entry, if this topic is replicated to it, too.
-static struct rt_bytes partner_of(const struct broker_publish *publish) {
+static struct rt_bytes source_cluster_of(const struct broker_publish *publish) {
     const struct broker_subscription *cursor = publish->topic->cursors;
     for (; cursor && publish->producer->is_replicator; cursor = cursor->hh.next) {
         const char *cluster = broker_replication_cluster(cursor);
@@ -246,7 +249,7 @@ static void before_append(struct broker_part *part, struct broker_publish *publi
     struct positions *self = rt_container_of(part, struct positions, part);
     const struct broker_entry_facts *facts = publish->facts;
     bool is_report = facts->is_marker && facts->marker == REPLICATION_REPORT;
-    const struct rt_bytes partner = is_report ? partner_of(publish) : RT_BYTES(NULL, 0);
+    const struct rt_bytes partner = is_report ? source_cluster_of(publish) : RT_BYTES(NULL, 0);
     if (facts->is_marker) positions_tick_later(self);
     if (!partner.size && (!self->has_travellers || (facts->has_txn && !facts->is_marker))) return;
     struct append append = {publish, origins_of_entry(&self->origins, facts),
@@ -325,14 +328,14 @@ bool broker_replication_admits(const struct broker_producer *producer,
                                struct proto_ml_position last, uint64_t latest_ms) {
     struct positions *self = positions_of(producer->topic);
     if (!self) return true;
-    struct broker_subscription *cursor = replication_lacks_note_loss(producer, last, latest_ms);
+    struct broker_subscription *cursor = replication_lacks_record_loss(producer, last, latest_ms);
     if (cursor) loss_store(self, cursor);
     return !self->loss_flushes;
 }
 
 // GAPS
 
-static void topic_gaps_tell(const struct broker_topic *topic, struct broker_gap_report *report) {
+static void topic_gaps_report(const struct broker_topic *topic, struct broker_gap_report *report) {
     struct broker_gap gap = {
         .kind = BROKER_GAP_CONFLICT, .space = broker_name_namespace(&topic->name), .count = 1};
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
@@ -355,10 +358,10 @@ static void topic_gaps_tell(const struct broker_topic *topic, struct broker_gap_
     }
 }
 
-static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+static void gaps_report(struct broker_gap_source *source, struct broker_gap_report *report) {
     const struct positions_common *self = rt_container_of(source, struct positions_common, gaps);
     for (const struct broker_topic *at = self->common.topics->items; at; at = at->hh.next) {
-        if (at->state == BROKER_TOPIC_READY && positions_of(at)) topic_gaps_tell(at, report);
+        if (at->state == BROKER_TOPIC_READY && positions_of(at)) topic_gaps_report(at, report);
     }
 }
 
@@ -366,7 +369,7 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
 
 static void on_loop_start(struct broker_topics *topics) {
     struct positions_common *self = RT_NEW(struct positions_common);
-    self->gaps.tell = gaps_tell;
+    self->gaps.tell = gaps_report;
     rt_list_push_back(&topics->gap_sources, &self->gaps.link);
     broker_common_add(topics, &self->common, &broker_part_positions);
 }
@@ -394,14 +397,14 @@ void replication_positions_add(struct broker_topic *topic,
 static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
-    const bool has_partner = positions_have_partner(self) || positions_await_partner(self);
+    const bool has_partner = positions_have_peer(self) || positions_await_peer(self);
     for (struct broker_subscription *at = part->topic->subscriptions; at; at = at->hh.next) {
         const bool keeps = at->is_mirror
                                ? broker_mirror_is_of_log_start(at) && !self->has_only_old_partners
                                : has_partner;
-        if (!keeps || !ready_of(at)) continue;
-        struct traveller *traveller = traveller_get(at);
-        if (!at->is_mirror) traveller_look(traveller);
+        if (!keeps || !ready_positions_of(at)) continue;
+        struct traveller *traveller = traveller_get_or_create(at);
+        if (!at->is_mirror) traveller_detect_changes(traveller);
         const uint64_t told = traveller->told.done > first ? traveller->told.done : first;
         if (traveller->is_active && told < broker_subscription_acks(at)->done && told < *consumed)
             *consumed = told;

@@ -19,7 +19,7 @@ void replication_group_replicate(struct broker_subscription *subscription, bool 
 void replication_group_deleted(struct broker_subscription *subscription);
 
 // Whether other clusters have ever been told the position of this durable subscription.
-bool replication_position_was_told(const struct broker_subscription *subscription);
+bool replication_position_was_reported(const struct broker_subscription *subscription);
 // Withholds the subscription's acknowledgements up to this ordinal from other clusters. A snapshot
 // would cover them, so reports only name entries until another cluster has consumed that far by
 // itself.
@@ -54,14 +54,14 @@ void replication_positions_repeat(struct broker_topic *topic);
 // Called when a report may not have been stored. The subscriptions stay active, but repeat their
 // state only when the log takes entries again, since a repeat delays the trimming that full bookies
 // need.
-void replication_positions_note_lost(struct broker_topic *topic);
+void replication_positions_record_lost(struct broker_topic *topic);
 void replication_positions_repeat_lost(struct broker_topic *topic);
 // Whether a group needs snapshots, and a cluster takes its position.
 bool replication_positions_need_snapshots(const struct broker_topic *topic);
-void replication_positions_searched(
+void replication_positions_on_search_done(
     struct broker_topic *topic);  // a search for snapshots has ended
 
 // Another cluster has an independent subscription of this name. That is logged and reported.
-void replication_note_conflict(struct broker_subscription *subscription);
+void replication_record_conflict(struct broker_subscription *subscription);
 
 #endif

@@ -13,7 +13,7 @@ bool replication_deletion_is_late(const struct broker_topic *topic, int64_t dele
 
 // A removal that is not reported yet must not be reported with the time of a later one. The time
 // still has to change, since other clusters accept a time that they have heard before.
-void replication_removal_note(struct broker_subscription *queue, uint64_t ordinal) {
+void replication_removal_record(struct broker_subscription *queue, uint64_t ordinal) {
     const struct proto_ml_position former = replication_cursor_position(queue->cursor, REMOVED);
     const struct proto_ml_position last =
         broker_position_of(managed_ledger_spans(queue->topic->log), ordinal);
@@ -65,12 +65,12 @@ void replication_removal_withhold(struct broker_subscription *queue, int64_t lat
 
 // Needed because a queue with withheld entries reports no snapshots, and the other cluster lacked
 // the messages when they were first named. The new report follows them in the log.
-void replication_removal_name_again(struct broker_topic *topic, uint64_t after) {
+void replication_removal_report_again(struct broker_topic *topic, uint64_t after) {
     if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!at->cursor || replication_cursor_position(at->cursor, POSITIONS_WITHHELD).ledger < 0)
             continue;
-        struct traveller *traveller = traveller_get(at);
+        struct traveller *traveller = traveller_get_or_create(at);
         broker_acks_reset(&traveller->told,
                           after < traveller->told.done ? after : traveller->told.done);
         traveller->has_news |= traveller->is_active;

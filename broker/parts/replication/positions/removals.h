@@ -13,7 +13,7 @@
 bool replication_deletion_is_late(const struct broker_topic *topic, int64_t deleted_ms);
 
 // Called when an operator removes the entries of the queue up to this ordinal.
-void replication_removal_note(struct broker_subscription *queue, uint64_t ordinal);
+void replication_removal_record(struct broker_subscription *queue, uint64_t ordinal);
 // Whether a report that names this time counts. If it does, the time is noted as heard.
 bool replication_removal_admit(struct broker_subscription *queue, int64_t removed_ms);
 // Withholds the removal of the time `late_ms`, because of which another cluster has ignored
@@ -21,6 +21,6 @@ bool replication_removal_admit(struct broker_subscription *queue, int64_t remove
 void replication_removal_withhold(struct broker_subscription *queue, int64_t late_ms);
 // Called when a replicator resends the entries after this ordinal. A queue that withholds a removal
 // reports again which of those it has consumed.
-void replication_removal_name_again(struct broker_topic *topic, uint64_t after);
+void replication_removal_report_again(struct broker_topic *topic, uint64_t after);
 
 #endif

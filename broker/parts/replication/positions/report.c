@@ -79,7 +79,7 @@ rt_err report_open(struct report_reader *reader, struct rt_bytes report) {
     return rt_read_u8(&reader->reader) == VERSION ? RT_OK : RT_EUNSUPPORTED;
 }
 
-static bool is_sound(const struct report_item *item) {
+static bool is_item_valid(const struct report_item *item) {
     const struct entry_origin *origin = &item->origin;
     if (!shapes[item->kind].has_origin) return true;
     if (!origin->cluster.size) return false;
@@ -107,5 +107,5 @@ rt_err report_next(struct report_reader *reader, struct report_item *item) {
     }
     if (shapes[kind].has_bytes) item->bytes = text_read(r);
     for (unsigned i = 0; i < shapes[kind].numbers; i++) item->numbers[i] = rt_read_varint(r);
-    return rt_reader_failed(r) || !is_sound(item) ? RT_EPROTO : RT_OK;
+    return rt_reader_failed(r) || !is_item_valid(item) ? RT_EPROTO : RT_OK;
 }

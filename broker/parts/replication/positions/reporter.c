@@ -31,7 +31,7 @@ static int64_t flags_of(const struct broker_subscription *subscription) {
 }
 
 // Returns the ordinal up to which everything is consumed. Trimming moves a mirror, too.
-static uint64_t consumed_of(const struct broker_subscription *subscription) {
+static uint64_t consumed_ordinal_of(const struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
     if (subscription->is_mirror && done <= log_first(subscription)) return 0;
     return flags_of(subscription) & REPLICATION_GROUP_IS_BEHIND_LOG ? 0 : done;
@@ -61,7 +61,7 @@ static void head_add(struct report_writer *report, const struct broker_subscript
     report_add(report, &item);
 }
 
-static void tell(struct telling *self, const struct report_item *item) {
+static void item_report(struct telling *self, const struct report_item *item) {
     const struct broker_subscription *subscription = self->traveller->subscription;
     struct report_writer *report = &self->positions->report;
     if (report->bytes.size >= REPORT_BYTES) {
@@ -83,12 +83,13 @@ static bool run_find(struct telling *self, uint64_t ordinal, struct origin_run *
 
 // Moves a mirror past the markers that follow its offset. No consumer acknowledges them, and a
 // snapshot ends with one.
-static bool markers_pass(struct telling *self) {
+static bool markers_skip(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct broker_subscription *mirror = traveller->subscription;
     struct origin_run run;
     while (mirror->is_mirror && !mirror->is_fenced && traveller->passed != self->acks->done &&
-           self->acks->done < broker_topic_last_readable(mirror->topic) && consumed_of(mirror)) {
+           self->acks->done < broker_topic_last_readable(mirror->topic) &&
+           consumed_ordinal_of(mirror)) {
         if (!run_find(self, self->acks->done + 1, &run)) return false;
         if (run.kind == ORIGIN_VOID)
             (void)broker_subscription_pass(mirror, run.last);
@@ -100,7 +101,7 @@ static bool markers_pass(struct telling *self) {
 }
 
 // Counts the withheld entries as reported. Returns false if there are none.
-static bool withheld_pass(struct traveller *traveller) {
+static bool withheld_set_reported(struct traveller *traveller) {
     const struct broker_subscription *subscription = traveller->subscription;
     const struct proto_ml_position last =
         replication_cursor_position(subscription->cursor, POSITIONS_WITHHELD);
@@ -111,11 +112,11 @@ static bool withheld_pass(struct traveller *traveller) {
     return true;
 }
 
-static bool snapshot_tell(struct telling *self) {
+static bool snapshot_report(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct replicated_subscriptions *snapshots = self->positions->snapshots;
     struct replication_marker marker;
-    uint64_t consumed = consumed_of(traveller->subscription);
+    uint64_t consumed = consumed_ordinal_of(traveller->subscription);
     uint64_t covered,
         local = replicated_subscriptions_snapshot(snapshots, consumed, &marker, &covered);
     // Up to NAMED_MAX new entries are named even if a snapshot covers them: from a cluster that
@@ -127,8 +128,9 @@ static bool snapshot_tell(struct telling *self) {
     if (jumps) (void)broker_acks_add_upto(&traveller->told, covered);
     for (size_t i = 0; local > traveller->snapshot && i < marker.count; i++) {
         const struct replication_position *at = &marker.positions[i];
-        tell(self, &(struct report_item){REPORT_POSITION, .origin = {at->cluster, at->position,
-                                                                     marker.ledger_ms[i]}});
+        item_report(
+            self, &(struct report_item){
+                      REPORT_POSITION, .origin = {at->cluster, at->position, marker.ledger_ms[i]}});
     }
     if (local > traveller->snapshot) traveller->snapshot = local;
     if (!jumps || consumed <= traveller->told.done + NEAR) return true;
@@ -143,28 +145,29 @@ static bool snapshot_tell(struct telling *self) {
 }
 
 // Returns the first entry at or after `at` that is acknowledged and not reported, or 0.
-static uint64_t untold_next(const struct telling *self, uint64_t at) {
+static uint64_t next_unreported(const struct telling *self, uint64_t at) {
     const struct broker_acks *told = &self->traveller->told;
     do at = broker_acks_next_acked(self->acks, broker_acks_next_open(told, at));
     while (at && broker_acks_has(told, at));
     return at;
 }
 
-static bool acks_tell(struct telling *self) {
+static bool acks_report(struct telling *self) {
     struct broker_acks *told = &self->traveller->told;
     struct origin_run run;
-    for (uint64_t at = told->done + 1; (at = untold_next(self, at)); at = run.last + 1) {
+    for (uint64_t at = told->done + 1; (at = next_unreported(self, at)); at = run.last + 1) {
         if (!run_find(self, at, &run)) return false;
         uint64_t open = broker_acks_next_open(self->acks, at);
         if (open <= run.last) run.last = open - 1;
         if (run.kind == ORIGIN_NAMED)
-            tell(self, &(struct report_item){REPORT_ACKED, run.origin, .count = run.last - at + 1});
+            item_report(
+                self, &(struct report_item){REPORT_ACKED, run.origin, .count = run.last - at + 1});
         (void)broker_acks_add_range(told, at, run.last);
     }
     return true;
 }
 
-static bool retries_tell(struct telling *self) {
+static bool retries_report(struct telling *self) {
     struct broker_ordinal_set *set = &self->traveller->retries;
     struct broker_retry_status status;
     struct origin_run run;
@@ -174,24 +177,24 @@ static bool retries_tell(struct telling *self) {
             continue;
         if (!run_find(self, at, &run)) return false;
         if (run.kind != ORIGIN_NAMED) continue;
-        tell(self,
-             &(struct report_item){REPORT_RETRY, run.origin,
-                                   .retry = {status.failures, status.cause_code, status.due_ms}});
+        item_report(self, &(struct report_item){
+                              REPORT_RETRY, run.origin,
+                              .retry = {status.failures, status.cause_code, status.due_ms}});
     }
     return true;
 }
 
-static void partial_tell(struct telling *self, const struct broker_batch_acks *batch,
-                         const struct origin_run *run) {
+static void batch_ack_report(struct telling *self, const struct broker_batch_acks *batch,
+                             const struct origin_run *run) {
     struct rt_buf words = {0};
     struct rt_writer w = rt_writer_into(&words);
     for (size_t i = 0; i < batch->word_count; i++) rt_write_be64(&w, batch->words[i]);
-    tell(self, &(struct report_item){REPORT_PARTIAL, run->origin, rt_buf_bytes(&words),
-                                     .count = self->positions->origins.messages});
+    item_report(self, &(struct report_item){REPORT_PARTIAL, run->origin, rt_buf_bytes(&words),
+                                            .count = self->positions->origins.messages});
     rt_buf_fini(&words);
 }
 
-static bool partials_tell(struct telling *self) {
+static bool batch_acks_report(struct telling *self) {
     struct traveller *traveller = self->traveller;
     const struct origins *origins = &self->positions->origins;
     struct origin_run run;
@@ -201,16 +204,16 @@ static bool partials_tell(struct telling *self) {
         if (!batch || batch->word_count > REPORT_BYTES / sizeof(uint64_t)) continue;
         if (origins->counted != at) self->wanted = at;
         if (self->wanted || !run_find(self, at, &run)) return false;
-        if (run.kind == ORIGIN_NAMED && origins->messages) partial_tell(self, batch, &run);
+        if (run.kind == ORIGIN_NAMED && origins->messages) batch_ack_report(self, batch, &run);
     }
     return true;
 }
 
-static bool news_tell(struct telling *self) {
+static bool changes_report(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct broker_subscription *subscription = traveller->subscription;
     if (replication_mirror_is_displaced(subscription)) return true;
-    if (!markers_pass(self)) return false;
+    if (!markers_skip(self)) return false;
     uint64_t now_ns = rt_loop_now(subscription->topic->loop);
     if (!traveller->has_news) {
         traveller->is_active &=
@@ -218,12 +221,13 @@ static bool news_tell(struct telling *self) {
         return true;
     }
     (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
-    const bool tells_only_names = withheld_pass(traveller) || replication_is_held(subscription);
-    if (!tells_only_names && !snapshot_tell(self)) return false;
-    if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
+    const bool tells_only_names =
+        withheld_set_reported(traveller) || replication_is_held(subscription);
+    if (!tells_only_names && !snapshot_report(self)) return false;
+    if (!acks_report(self) || !retries_report(self) || !batch_acks_report(self)) return false;
     // After a reset to the start of the log there is no other item.
     if (replication_is_group(subscription) && (traveller->is_begun || traveller->repeats))
-        tell(self, &(struct report_item){.kind = REPORT_COMPLETE});
+        item_report(self, &(struct report_item){.kind = REPORT_COMPLETE});
     if (traveller->is_begun || !subscription->is_mirror) traveller->told_ns = now_ns;
     traveller->has_news = traveller->repeats = traveller->has_searched = false;
     traveller->is_begun = false;
@@ -234,13 +238,13 @@ static bool news_tell(struct telling *self) {
 }
 
 // The subscriptions take turns at reading, so that one far behind holds no other one up.
-bool reporter_run(struct positions *self) {
+bool reporter_report_all(struct positions *self) {
     struct telling reader = {0};
     bool is_done = true;
     for (struct broker_subscription *at = self->part.topic->subscriptions; at; at = at->hh.next) {
         struct telling telling = {self, traveller_find(at), .acks = broker_subscription_acks(at)};
-        if (!telling.traveller || !replication_position_travels(at)) continue;
-        if (news_tell(&telling)) continue;
+        if (!telling.traveller || !replication_position_is_replicated(at)) continue;
+        if (changes_report(&telling)) continue;
         is_done = false;
         if (telling.wanted &&
             (!reader.wanted || telling.traveller->read_turn < reader.traveller->read_turn))

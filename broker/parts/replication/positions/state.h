@@ -32,7 +32,7 @@ struct traveller {
     uint64_t told_ns, read_turn;
     bool is_active;     // it is consumed in this cluster
     bool has_news;      // it may have something to tell
-    bool is_noted;      // by broker_subscription_note_consumed, since it was last looked at
+    bool is_noted;      // by broker_subscription_record_consumed, since it was last looked at
     bool had_consumer;  // at the last look; markers that it has passed since are no skip
     bool repeats;       // it tells its whole state
     bool has_searched;  // since it last told all
@@ -89,32 +89,32 @@ static inline struct traveller *traveller_find(const struct broker_subscription 
 }
 
 // travellers.c
-struct traveller *traveller_get(struct broker_subscription *subscription);
+struct traveller *traveller_get_or_create(struct broker_subscription *subscription);
 enum report_class positions_class_of(const struct broker_subscription *subscription);
 // Whether a cluster takes reports now.
-bool positions_have_partner(struct positions *self);
+bool positions_have_peer(struct positions *self);
 // Whether a replicator is connecting, and has neither failed nor timed out yet.
-bool positions_await_partner(const struct positions *self);
+bool positions_await_peer(const struct positions *self);
 void positions_tick_later(struct positions *self);
 // Starts the commits that mirrors need. Returns whether any is needed or under way.
 bool positions_commit(struct positions *self);
 void traveller_commit_later(struct traveller *traveller, enum replication_commit commit);
 // Records what the subscription has to report since the last call.
-void traveller_look(struct traveller *self);
-void traveller_note_news(struct traveller *self);
+void traveller_detect_changes(struct traveller *self);
+void traveller_mark_changed(struct traveller *self);
 void traveller_repeat(struct traveller *self);
-void traveller_moved(struct traveller *self);       // its cursor was reset
+void traveller_on_cursor_reset(struct traveller *self);  // its cursor was reset
 
 // reporter.c
 // Adds news to the report, and sends it if nothing is left. Returns false if entries have to be
 // read first; it is called again then.
-bool reporter_run(struct positions *self);
+bool reporter_report_all(struct positions *self);
 struct report_item reporter_head(const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
 
 // intake.c Takes a report that came from `cluster`. The entries before it are stored.
 void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_bytes report);
-void intake_read_ended(struct positions *positions, rt_err err);
+void intake_on_read_done(struct positions *positions, rt_err err);
 void intake_close(struct positions *positions);
 void intake_free(struct positions *positions);
 

@@ -17,7 +17,7 @@ enum report_class positions_class_of(const struct broker_subscription *subscript
 }
 
 // A resting replicator counts, too, since it connects again when a report is written.
-bool positions_have_partner(struct positions *self) {
+bool positions_have_peer(struct positions *self) {
     bool is_connected = false, has_new = false, rests = false;
     for (struct broker_subscription *at = self->part.topic->cursors; at; at = at->hh.next) {
         const struct broker_replicator *replicator = broker_replicator_of(at);
@@ -30,7 +30,7 @@ bool positions_have_partner(struct positions *self) {
     return has_new || (rests && !self->has_only_old_partners);
 }
 
-bool positions_await_partner(const struct positions *self) {
+bool positions_await_peer(const struct positions *self) {
     for (struct broker_subscription *at = self->part.topic->cursors; at; at = at->hh.next) {
         const struct broker_replicator *replicator = broker_replicator_of(at);
         if (replicator && replicator->state != REPLICATOR_STARTED && !replicator->is_idle &&
@@ -47,7 +47,7 @@ void positions_tick_later(struct positions *self) {
 
 // WHAT THERE IS TO TELL
 
-bool replication_position_was_told(const struct broker_subscription *subscription) {
+bool replication_position_was_reported(const struct broker_subscription *subscription) {
     return replication_cursor_position(subscription->cursor, POSITIONS_TOLD).ledger >= 0;
 }
 
@@ -60,7 +60,7 @@ void replication_position_withhold(struct broker_subscription *subscription, uin
         replication_cursor_position_set(cursor, POSITIONS_WITHHELD, position);
 }
 
-static void partials_note(struct traveller *self) {
+static void batch_acks_record(struct traveller *self) {
     const struct broker_batch_acks *batch = broker_subscription_acks(self->subscription)->batches;
     for (; batch; batch = batch->hh.next)
         (void)broker_ordinal_set_add(&self->partials, batch->ordinal);
@@ -93,14 +93,14 @@ void traveller_repeat(struct traveller *self) {
     self->snapshot = 0;
     self->has_news |= self->is_active;
     if (!self->is_active) return;
-    partials_note(self);
+    batch_acks_record(self);
     for (uint64_t at = 0; (at = broker_retries_next(self->subscription, at + 1));)
         (void)broker_ordinal_set_add(&self->retries, at);
 }
 
 // The copy of a group begins again at the start of its log. Other subscriptions stay where they are
 // in other clusters.
-void traveller_moved(struct traveller *self) {
+void traveller_on_cursor_reset(struct traveller *self) {
     bool restarts = replication_is_group(self->subscription);
     self->repeat_from = restarts ? 0 : broker_subscription_acks(self->subscription)->done;
     broker_acks_reset(&self->told, self->repeat_from);
@@ -113,16 +113,16 @@ void traveller_moved(struct traveller *self) {
     self->has_news = self->is_active = false;
 }
 
-void traveller_note_news(struct traveller *self) {
+void traveller_mark_changed(struct traveller *self) {
     bool was_active = self->is_active;
     self->is_active = self->has_news = true;
     self->done = broker_subscription_acks(self->subscription)->done;
     if (!was_active && self->repeats) traveller_repeat(self);
-    if (self->is_noted && replication_is_group(self->subscription)) partials_note(self);
+    if (self->is_noted && replication_is_group(self->subscription)) batch_acks_record(self);
 }
 
 // As in Pulsar, an operator's skip is not replicated until a consumer goes on from there.
-void traveller_look(struct traveller *self) {
+void traveller_detect_changes(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
     if (subscription->is_mirror) {
         uint64_t age_ns = rt_loop_now(subscription->topic->loop) - self->told_ns;
@@ -132,7 +132,7 @@ void traveller_look(struct traveller *self) {
     } else if (subscription->consumer_count || self->is_noted ||
                (self->has_news && self->had_consumer) ||
                subscription->times.acked != self->acked_ms) {
-        traveller_note_news(self);
+        traveller_mark_changed(self);
     } else if (self->done != broker_subscription_acks(subscription)->done) {
         self->is_active = self->has_news = false;
     }
@@ -141,7 +141,7 @@ void traveller_look(struct traveller *self) {
     self->had_consumer = subscription->consumer_count != 0;
 }
 
-struct traveller *traveller_get(struct broker_subscription *subscription) {
+struct traveller *traveller_get_or_create(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) return self;
     self = RT_NEW(struct traveller);

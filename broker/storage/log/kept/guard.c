@@ -27,7 +27,7 @@ static void list_forget(struct broker_kept_guard *guard) {
     guard->listed_zxid = 0;
 }
 
-static void list_take(struct broker_kept_guard *guard) {
+static void kept_paths_index(struct broker_kept_guard *guard) {
     const struct broker_kept_names names =
         broker_kept_names_parse(guard->op.names, guard->op.name_count, &guard->arena);
     for (size_t list = 0; list < 2; list++) {
@@ -56,7 +56,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
         guard->listed_zxid = 0;
         return guard->done(guard, true);
     }
-    list_take(guard);
+    kept_paths_index(guard);
     guard->is_listed = true;
     root_read(guard, on_root);
 }
@@ -78,8 +78,8 @@ static void on_root(struct meta_record_op *op, rt_err err) {
                      on_listed);
 }
 
-void broker_kept_guard_ask(struct broker_kept_guard *guard, const char *path, bool of_objects,
-                           broker_kept_guard_fn *done) {
+void broker_kept_guard_check(struct broker_kept_guard *guard, const char *path, bool of_objects,
+                             broker_kept_guard_fn *done) {
     const struct rt_bytes own = rt_bytes_of(path), parent = proto_zk_path_parent(own);
     guard->path = broker_kept_hash(broker_record_is_topic(parent) ? parent : own);
     guard->of_objects = of_objects;

@@ -32,8 +32,8 @@ struct broker_kept_guard {         // zeroed at first
 void broker_kept_guard_begin(struct broker_kept_guard *guard, struct meta_records *records,
                              broker_kept_guard_fn *done);
 // `path` is that of a topic's record or of a cursor. `done` runs once, in a later turn.
-void broker_kept_guard_ask(struct broker_kept_guard *guard, const char *path, bool of_objects,
-                           broker_kept_guard_fn *done);
+void broker_kept_guard_check(struct broker_kept_guard *guard, const char *path, bool of_objects,
+                             broker_kept_guard_fn *done);
 void broker_kept_guard_cancel(struct broker_kept_guard *guard);  // the question under way, if any
 void broker_kept_guard_fini(struct broker_kept_guard *guard);
 

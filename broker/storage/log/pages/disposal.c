@@ -72,7 +72,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         for (size_t i = 0; i < rows.ledger_count; i++) {
             const struct managed_removal removal = {
                 rows.ledgers[i], .spares_bookies = rows.ledgers[i].offload.bookkeeper_deleted};
-            managed_delete_under(ledger, &removal, intent);
+            managed_delete_with_intent(ledger, &removal, intent);
         }
         self->begun += rows.ledger_count;
         managed_intent_drop(intent, false);
@@ -84,7 +84,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     managed_run_later(ledger);
 }
 
-void managed_disposal_run(struct managed_ledger *ledger) {
+void managed_disposal_advance(struct managed_ledger *ledger) {
     struct managed_pages *self = ledger->pages;
     if (!self || !self->dropped.size || self->is_reading) return;
     const struct broker_page *page = dropped_next(self);

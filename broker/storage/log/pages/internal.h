@@ -36,7 +36,7 @@ struct managed_pages {
 };
 
 // spans.c
-struct managed_pages *managed_pages_need(struct managed_ledger *ledger);
+struct managed_pages *managed_pages_ensure(struct managed_ledger *ledger);
 void managed_pages_free(struct managed_ledger *ledger);  // nothing is under way
 // Whether a page of the directory has no block in memory.
 bool managed_tables_lack(const struct managed_ledger *ledger,
@@ -86,7 +86,7 @@ void managed_pages_create(struct managed_ledger *ledger,
 // `former` names.
 void managed_pages_dispose(struct managed_ledger *ledger, const struct broker_directory *former,
                            const struct broker_directory *next);
-void managed_disposal_run(struct managed_ledger *ledger);  // to be called regularly
+void managed_disposal_advance(struct managed_ledger *ledger);  // to be called regularly
 // Calls `drained`, perhaps at once, when the deletion of all dropped ledgers has begun, or after a
 // few seconds.
 void managed_disposal_drain(struct managed_ledger *ledger,

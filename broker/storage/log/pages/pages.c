@@ -108,7 +108,7 @@ const struct broker_page *broker_directory_find(const struct broker_directory *d
     return NULL;
 }
 
-bool broker_directory_names(const struct broker_directory *directory, uint64_t id) {
+bool broker_directory_has_id(const struct broker_directory *directory, uint64_t id) {
     for (size_t i = 0; i < directory->count; i++) {
         if (directory->pages[i].id == id || directory->pages[i].table == id) return true;
     }

@@ -85,7 +85,7 @@ void broker_record_add_directory(const struct broker_directory *directory, struc
 const struct broker_page *broker_directory_find(const struct broker_directory *directory,
                                                 int64_t ledger);
 // Whether the directory names a page or a table with this id.
-bool broker_directory_names(const struct broker_directory *directory, uint64_t id);
+bool broker_directory_has_id(const struct broker_directory *directory, uint64_t id);
 
 // NAMES. An id has the version of the topic's record that its writer was about to replace. So a
 // record with a later version that does not name the id will never name it.

@@ -29,8 +29,8 @@ static void created_add(struct managed_job_state *work, enum broker_page_kind ki
 }
 
 // Returns the summary of a new page, without its table.
-static struct broker_page page_make(struct managed_draft *draft, const struct proto_ml_ledger *rows,
-                                    size_t count) {
+static struct broker_page page_build(struct managed_draft *draft,
+                                     const struct proto_ml_ledger *rows, size_t count) {
     struct broker_page page = broker_page_summarize(rows, count, draft->arena);
     struct rt_buf stored = {0};
     page.id = id_new(draft->owner);
@@ -58,7 +58,7 @@ size_t managed_paging_due(const struct managed_ledger *ledger) {
 
 // Gives the last page a table. The new table also replaces that of the preceding pages if it can
 // hold their blocks.
-static void table_make(struct managed_draft *draft, struct broker_page *pages, size_t count) {
+static void table_build(struct managed_draft *draft, struct broker_page *pages, size_t count) {
     struct managed_job_state *work = draft->owner->work;
     struct broker_table_block blocks[BROKER_TABLE_PAGES_MAX];
     size_t last = count - 1, first = last, size = work->block.lines.size;
@@ -86,9 +86,9 @@ static bool page_add(struct managed_op *op, struct managed_draft *draft) {
                     "begins to list ledgers in pages, which Apache's brokers cannot read topic=%s",
                     draft->owner->name);
     struct broker_page *pages = directory_copy(draft);
-    pages[work->directory.count++] = page_make(draft, draft->ledgers, count);
-    work->block = broker_block_make(draft->ledgers, count, draft->arena);
-    table_make(draft, pages, work->directory.count);
+    pages[work->directory.count++] = page_build(draft, draft->ledgers, count);
+    work->block = broker_block_build(draft->ledgers, count, draft->arena);
+    table_build(draft, pages, work->directory.count);
     draft->ledgers += count;
     draft->next.ledgers = draft->ledgers;
     draft->next.ledger_count -= count;
@@ -104,7 +104,7 @@ struct managed_op *managed_paging_begin(struct managed_ledger *ledger) {
     if (!ledger->is_page_due || ledger->context->has_apache_brokers || ledger->is_closing ||
         ledger->is_terminating)
         return NULL;
-    struct managed_pages *self = managed_pages_need(ledger);
+    struct managed_pages *self = managed_pages_ensure(ledger);
     uint64_t now = rt_loop_now(ledger->context->loop);
     if (now < self->next_paging_ns) return NULL;
     self->next_paging_ns = now + rt_backoff_max_ns(RT_RETRY_RARE, 1);
@@ -143,7 +143,7 @@ void managed_draft_page_replace(struct managed_draft *draft, const struct broker
                                 const struct proto_ml_ledger *rows) {
     const struct broker_directory *directory = &draft->owner->work->directory;
     size_t index = (size_t)(broker_directory_find(directory, page->last_ledger) - directory->pages);
-    summary_set(draft, index, page_make(draft, rows, page->count));
+    summary_set(draft, index, page_build(draft, rows, page->count));
 }
 
 void managed_draft_page_trim(struct managed_draft *draft, const struct proto_ml_ledger *rows,

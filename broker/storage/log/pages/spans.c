@@ -5,7 +5,7 @@
 #include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
 
-struct managed_pages *managed_pages_need(struct managed_ledger *ledger) {
+struct managed_pages *managed_pages_ensure(struct managed_ledger *ledger) {
     if (ledger->pages) return ledger->pages;
     ledger->pages = RT_NEW(struct managed_pages);
     ledger->pages->owner = ledger;
@@ -52,7 +52,7 @@ static bool is_new(const struct managed_pages *self, int64_t last_ledger) {
 }
 
 void managed_block_add(struct managed_ledger *ledger, const struct broker_table_block *block) {
-    struct managed_pages *self = managed_pages_need(ledger);
+    struct managed_pages *self = managed_pages_ensure(ledger);
     size_t count = self->block_count;
     assert(is_new(self, block->last_ledger));
     if (!(count & (count - 1)))
@@ -207,7 +207,7 @@ static void on_page(struct meta_record_op *op, rt_err err) {
         return load_end(load, RT_EUNREACHABLE);
     }
     const struct broker_table_block block =
-        broker_block_make(rows.ledgers, rows.ledger_count, &load->arena);
+        broker_block_build(rows.ledgers, rows.ledger_count, &load->arena);
     managed_block_add(load->ledger, &block);
     load_next(load);
 }
@@ -224,7 +224,7 @@ static void on_table(struct meta_record_op *op, rt_err err) {
     load_next(load);
 }
 
-static bool block_take(struct managed_table_load *load) {
+static bool block_load(struct managed_table_load *load) {
     struct broker_table_block block;
     while (broker_page_table_next(&load->table, &block)) {
         if (block.last_ledger != load->page->last_ledger) continue;
@@ -242,7 +242,7 @@ static void load_next(struct managed_table_load *load) {
     struct managed_ledger *ledger = load->ledger;
     while (load->page < load->end &&
            (block_find(ledger->pages, load->page->last_ledger) ||
-            (load->has_table && load->page->table == load->table_id && block_take(load))))
+            (load->has_table && load->page->table == load->table_id && block_load(load))))
         load->page++;
     if (load->page == load->end) return load_end(load, RT_OK);
     bool was_tried = load->has_table && load->page->table == load->table_id;
@@ -269,7 +269,7 @@ bool managed_tables_lack(const struct managed_ledger *ledger,
 
 void managed_tables_load(struct managed_ledger *ledger, const struct broker_directory *directory,
                          void (*loaded)(struct managed_ledger *ledger, rt_err err)) {
-    struct managed_pages *self = managed_pages_need(ledger);
+    struct managed_pages *self = managed_pages_ensure(ledger);
     assert(!self->load && managed_tables_lack(ledger, directory));
     self->load = RT_NEW(struct managed_table_load);
     *self->load = (struct managed_table_load){.ledger = ledger,

@@ -23,7 +23,7 @@ static const struct proto_ml_property *property_find(const struct proto_ml_prope
 
 enum { ENTRY, END_ENTRY, OFFSET, END_OFFSET, TIMESTAMP_BOUND, IS_COUNTED, SEGMENT_FIELDS };
 
-static bool segment_take(struct rt_bytes *text, int64_t *fields) {
+static bool segment_parse(struct rt_bytes *text, int64_t *fields) {
     for (unsigned i = 0; i < SEGMENT_FIELDS; i++) {
         if (!proto_decimal_read(proto_text_take(text, i == IS_COUNTED ? ';' : ','), &fields[i]))
             return false;
@@ -44,7 +44,7 @@ static struct broker_page_offsets offsets_of(const struct proto_ml_ledger *rows,
         struct rt_bytes text = segments_of(row);
         int64_t fields[SEGMENT_FIELDS], entries = 0;
         while (text.size) {
-            if (!segment_take(&text, fields) || fields[ENTRY] != entries) return unknown;
+            if (!segment_parse(&text, fields) || fields[ENTRY] != entries) return unknown;
             if (!all.are_known) all.first = all.end = fields[OFFSET];
             if (fields[OFFSET] != all.end) return unknown;
             entries = fields[END_ENTRY];
@@ -195,7 +195,7 @@ void broker_record_build(const struct proto_ml_info *all, size_t page_ledgers, s
         *page = broker_page_summarize(rows.ledgers, count, arena);
         page->id = first_id++;
         page->table = table;
-        blocks[in_table] = broker_block_make(rows.ledgers, count, arena);
+        blocks[in_table] = broker_block_build(rows.ledgers, count, arena);
         table_size += blocks[in_table++].lines.size + BLOCK_HEAD_BYTES_MAX;
         broker_page_encode(rows.ledgers, count, &stored);
         made[built->count++] = (struct broker_built_page){

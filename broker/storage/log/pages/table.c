@@ -6,8 +6,8 @@
 
 enum { VERSION = 1, CRC_BYTES = 4 };
 
-struct broker_table_block broker_block_make(const struct proto_ml_ledger *rows, size_t count,
-                                            struct rt_arena *arena) {
+struct broker_table_block broker_block_build(const struct proto_ml_ledger *rows, size_t count,
+                                             struct rt_arena *arena) {
     struct rt_buf lines = {0};
     struct rt_writer w = rt_writer_into(&lines);
     struct broker_table_line last = {0};

@@ -18,8 +18,8 @@ struct broker_table_block {
     struct rt_bytes lines;
 };
 
-struct broker_table_block broker_block_make(const struct proto_ml_ledger *rows, size_t count,
-                                            struct rt_arena *arena);
+struct broker_table_block broker_block_build(const struct proto_ml_ledger *rows, size_t count,
+                                             struct rt_arena *arena);
 // Whether the block has `count` ledgers and `entries` entries from `first_ledger` on.
 bool broker_block_matches(const struct broker_table_block *block, int64_t first_ledger,
                           uint64_t count, uint64_t entries);

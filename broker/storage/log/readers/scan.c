@@ -103,14 +103,14 @@ static void on_read(struct managed_read *read, rt_err err) {
     scan_continue(scan);
 }
 
-static void deferred_run(struct rt_task *task) {
+static void on_deferred_start(struct rt_task *task) {
     struct managed_scan *scan = rt_container_of(task, struct managed_scan, task);
     if (!read_start(scan)) scan_end(scan, RT_OK);
 }
 
 static void scan_begin(struct managed_scan *scan) {
     if (read_start(scan)) return;
-    rt_task_init(&scan->task, deferred_run, "managed.scan");
+    rt_task_init(&scan->task, on_deferred_start, "managed.scan");
     rt_defer(scan->log->context->loop, &scan->task);
 }
 

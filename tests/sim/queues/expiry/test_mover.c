@@ -55,7 +55,7 @@ static void mover_end(void *argument) {
 
 static void trouble_copy(void *argument) {
     (void)argument;
-    snprintf(own.trouble, sizeof(own.trouble), "%s", queue_mover_trouble(own.mover));
+    snprintf(own.trouble, sizeof(own.trouble), "%s", queue_mover_stall_reason(own.mover));
 }
 
 static bool has_trouble(const char *words) {

@@ -5,7 +5,7 @@
 #include "proto/amqp/methods.h"
 #include "tests/sim/system/amqp/rules.h"
 
-WRAPPED(amqp_message_publish);
+WRAPPED(amqp_message_from_publish);
 WRAPPED(amqp_message_new);
 WRAPPED(amqp_message_compact);
 WRAPPED(amqp_message_read);

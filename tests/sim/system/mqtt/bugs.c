@@ -4,7 +4,7 @@
 #include "broker/listeners/mqtt/sessions/records.h"
 #include "tests/sim/system/system.h"
 
-WRAPPED(mqtt_image_of_session);
+WRAPPED(mqtt_image_write_session);
 WRAPPED(mqtt_record_add_id);
 WRAPPED(mqtt_record_remove_id);
 WRAPPED(mqtt_record_deliver);

@@ -14,7 +14,7 @@ Test(scarcity, memory_counts_once_it_has_been_full_for_20_s) {
     // A peak until second 14, then a shortage from second 20 to 49.
     for (uint64_t second = 0; second < 60; second++) {
         rt_gauge_set(&used, second < 15 || (second >= 20 && second < 50) ? 90 : 89);
-        const bool has_changed = rt_scarcity_follow(&scarcity, metrics, second * RT_NS_PER_S);
+        const bool has_changed = rt_scarcity_update(&scarcity, metrics, second * RT_NS_PER_S);
         cr_expect_eq(has_changed, second == 40 || second == 50, "second %d", (int)second);
         cr_expect_str_eq(scarcity.text ? scarcity.text : "",
                          second >= 40 && second < 50 ? "memory" : "");

@@ -196,7 +196,7 @@ static int topics_compare(const void *a, const void *b) {
     return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
 }
 
-static bool topics_gather(const struct kafka_classic *classic, struct rt_buf *topics) {
+static bool subscribed_topics_list(const struct kafka_classic *classic, struct rt_buf *topics) {
     rt_buf_clear(topics);
     if (!rt_bytes_equal(rt_buf_bytes(&classic->protocol_type), RT_BYTES_LITERAL("consumer")))
         return false;
@@ -213,7 +213,7 @@ static bool topics_gather(const struct kafka_classic *classic, struct rt_buf *to
 static bool classic_subscribes_to(struct coord_group *group, struct rt_bytes topic) {
     struct classic_state *self = group->state;
     if (self->topics_changes != self->classic.changes)
-        self->are_topics_known = topics_gather(&self->classic, &self->topics);
+        self->are_topics_known = subscribed_topics_list(&self->classic, &self->topics);
     self->topics_changes = self->classic.changes;
     size_t count = self->topics.size / sizeof(topic);
     return !self->are_topics_known ||
@@ -234,8 +234,8 @@ static void classic_list_assigned(const struct coord_group *group, coord_assigne
     }
 }
 
-static void classic_show(const struct coord_group *group, struct rt_bytes key, bool exists,
-                         struct kafka_offsets_log *log) {
+static void classic_log_write(const struct coord_group *group, struct rt_bytes key, bool exists,
+                              struct kafka_offsets_log *log) {
     const struct kafka_shown_key shown_key = {KAFKA_SHOWN_CLASSIC_GROUP, .group = group->name};
     (void)key;  // it has one record
     if (!exists) return kafka_offsets_log_put(log, shown_key, NULL);
@@ -264,7 +264,7 @@ static void classic_show(const struct coord_group *group, struct rt_bytes key, b
 }
 
 static const struct kafka_kind_calls calls = {.check_member = classic_check_member,
-                                              .show = classic_show};
+                                              .show = classic_log_write};
 
 const struct coord_group_kind kafka_classic_kind = {.type = KAFKA_GROUP_CLASSIC,
                                                     .name = "classic",

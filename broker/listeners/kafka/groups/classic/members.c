@@ -104,7 +104,7 @@ size_t kafka_classic_profile_bytes(const struct kafka_classic_profile *profile) 
     return size;
 }
 
-static struct rt_bytes bytes_keep(uint8_t **at, struct rt_bytes bytes) {
+static struct rt_bytes bytes_copy(uint8_t **at, struct rt_bytes bytes) {
     if (bytes.size) memcpy(*at, bytes.data, bytes.size);
     *at += bytes.size;
     return RT_BYTES(*at - bytes.size, bytes.size);
@@ -115,14 +115,14 @@ static struct kafka_classic_member *member_new(const struct kafka_classic_profil
     struct kafka_classic_protocol *protocols = (void *)(member + 1);
     uint8_t *at = (uint8_t *)(protocols + profile->protocol_count);
     member->profile = *profile;
-    member->profile.id = bytes_keep(&at, profile->id);
-    member->profile.instance_id = bytes_keep(&at, profile->instance_id);
-    member->profile.client_id = bytes_keep(&at, profile->client_id);
-    member->profile.client_host = bytes_keep(&at, profile->client_host);
+    member->profile.id = bytes_copy(&at, profile->id);
+    member->profile.instance_id = bytes_copy(&at, profile->instance_id);
+    member->profile.client_id = bytes_copy(&at, profile->client_id);
+    member->profile.client_host = bytes_copy(&at, profile->client_host);
     member->profile.protocols = protocols;
     for (size_t i = 0; i < profile->protocol_count; i++) {
-        protocols[i].name = bytes_keep(&at, profile->protocols[i].name);
-        protocols[i].metadata = bytes_keep(&at, profile->protocols[i].metadata);
+        protocols[i].name = bytes_copy(&at, profile->protocols[i].name);
+        protocols[i].metadata = bytes_copy(&at, profile->protocols[i].metadata);
     }
     return member;
 }

@@ -10,18 +10,18 @@ enum { EXPIRY_GAP_MS = 50 };
 
 // SESSIONS AND HELD REQUESTS
 
-static void check_by(struct kafka_classic *group, uint64_t time_ms) {
+static void check_schedule(struct kafka_classic *group, uint64_t time_ms) {
     if (time_ms && (!group->check_ms || time_ms < group->check_ms)) group->check_ms = time_ms;
 }
 
 static void session_renew(struct kafka_classic *group, struct kafka_classic_member *member,
                           uint64_t now_ms) {
     member->expires_ms = now_ms + member->profile.session_ms;
-    check_by(group, member->expires_ms);
+    check_schedule(group, member->expires_ms);
 }
 
-static void member_hold(struct kafka_classic *group, struct kafka_classic_member *member,
-                        void *request) {
+static void member_hold_request(struct kafka_classic *group, struct kafka_classic_member *member,
+                                void *request) {
     assert(!member->is_held);
     member->is_held = true;
     member->request = request;
@@ -29,8 +29,8 @@ static void member_hold(struct kafka_classic *group, struct kafka_classic_member
 }
 
 // Answers the member's held request, if any: a SyncGroup in the state COMPLETING, else a JoinGroup.
-static void member_release(struct kafka_classic *group, struct kafka_classic_member *member,
-                           int16_t error, uint64_t now_ms) {
+static void member_answer_held(struct kafka_classic *group, struct kafka_classic_member *member,
+                               int16_t error, uint64_t now_ms) {
     void *request = member->request;
     if (!member->is_held) return;
     member->is_held = false;
@@ -44,9 +44,9 @@ static void member_release(struct kafka_classic *group, struct kafka_classic_mem
         group->events->joined(group, request, error, error ? NULL : member);
 }
 
-static void members_release(struct kafka_classic *group, int16_t error, uint64_t now_ms) {
+static void members_answer_held(struct kafka_classic *group, int16_t error, uint64_t now_ms) {
     for (struct kafka_classic_member *member = group->members; member; member = member->hh.next)
-        member_release(group, member, error, now_ms);
+        member_answer_held(group, member, error, now_ms);
     assert(!group->held_count);
 }
 
@@ -83,19 +83,19 @@ static void deadline_start(struct kafka_classic *group, uint64_t now_ms) {
         if (member->profile.rebalance_ms > longest_ms) longest_ms = member->profile.rebalance_ms;
     }
     group->deadline_ms = now_ms + longest_ms;
-    check_by(group, group->deadline_ms);
+    check_schedule(group, group->deadline_ms);
 }
 
 static void rebalance_begin(struct kafka_classic *group, uint64_t now_ms) {
     if (group->state == KAFKA_CLASSIC_PREPARING) return;
-    members_release(group, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
+    members_answer_held(group, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
     group->state = KAFKA_CLASSIC_PREPARING;
     deadline_start(group, now_ms);
 }
 
 static void member_remove(struct kafka_classic *group, struct kafka_classic_member *member,
                           uint64_t now_ms) {
-    member_release(group, member, PROTO_KAFKA_UNKNOWN_MEMBER_ID, now_ms);
+    member_answer_held(group, member, PROTO_KAFKA_UNKNOWN_MEMBER_ID, now_ms);
     kafka_classic_member_free(group, member);
     rebalance_begin(group, now_ms);
 }
@@ -103,7 +103,7 @@ static void member_remove(struct kafka_classic *group, struct kafka_classic_memb
 void kafka_classic_stored(struct kafka_classic *group, int16_t error, uint64_t now_ms) {
     assert(group->is_storing);
     group->is_storing = false;
-    members_release(group, error, now_ms);
+    members_answer_held(group, error, now_ms);
     group->returned = NULL;
     if (!group->members) return;
     group->state = KAFKA_CLASSIC_STABLE;
@@ -130,7 +130,7 @@ static void generation_begin(struct kafka_classic *group, uint64_t now_ms) {
         member->owes_sync = true;
         kafka_classic_assign(group, member, RT_BYTES_LITERAL(""));
     }
-    members_release(group, 0, now_ms);
+    members_answer_held(group, 0, now_ms);
     group->state = KAFKA_CLASSIC_COMPLETING;
     deadline_start(group, now_ms);
 }
@@ -167,13 +167,13 @@ static void sessions_expire(struct kafka_classic *group, uint64_t now_ms) {
     HASH_ITER (hh, group->members, member, next_member) {
         if (member->is_held) continue;
         if (member->expires_ms > now_ms)
-            check_by(group, member->expires_ms);
+            check_schedule(group, member->expires_ms);
         else
             member_remove(group, member, now_ms);
     }
     HASH_ITER (hh, group->invitations, invitation, next) {
         if (invitation->expires_ms > now_ms)
-            check_by(group, invitation->expires_ms);
+            check_schedule(group, invitation->expires_ms);
         else
             (void)kafka_classic_uninvite(group, RT_BYTES(invitation->id, invitation->hh.keylen));
     }
@@ -186,8 +186,8 @@ void kafka_classic_advance(struct kafka_classic *group, uint64_t now_ms) {
         sessions_expire(group, now_ms);
         if (group->gathers_until_ms <= now_ms) group->gathers_until_ms = 0;
         if (group->deadline_ms && group->deadline_ms <= now_ms) deadline_expire(group, now_ms);
-        check_by(group, group->gathers_until_ms);
-        check_by(group, group->deadline_ms);
+        check_schedule(group, group->gathers_until_ms);
+        check_schedule(group, group->deadline_ms);
         if (group->check_ms && group->check_ms < now_ms + EXPIRY_GAP_MS)
             group->check_ms = now_ms + EXPIRY_GAP_MS;
     }
@@ -221,26 +221,26 @@ static void member_await_generation(struct kafka_classic *group,
     if (group->initial_delay_ms &&
         (group->state == KAFKA_CLASSIC_EMPTY || group->gathers_until_ms)) {
         group->gathers_until_ms = now_ms + group->initial_delay_ms;
-        check_by(group, group->gathers_until_ms);
+        check_schedule(group, group->gathers_until_ms);
     }
     rebalance_begin(group, now_ms);
-    member_hold(group, member, request);
+    member_hold_request(group, member, request);
     joining_end_if_complete(group, now_ms);
 }
 
 // Handles a static member that has restarted. In a stable group it keeps its assignment, and its
 // new id is stored first: a later coordinator would fence it otherwise.
-static void instance_return(struct kafka_classic *group,
-                            const struct kafka_classic_profile *profile, void *request,
-                            uint64_t now_ms) {
+static void static_member_rejoin(struct kafka_classic *group,
+                                 const struct kafka_classic_profile *profile, void *request,
+                                 uint64_t now_ms) {
     struct kafka_classic_member *former = kafka_classic_instance(group, profile->instance_id);
-    member_release(group, former, PROTO_KAFKA_FENCED_INSTANCE_ID, now_ms);
+    member_answer_held(group, former, PROTO_KAFKA_FENCED_INSTANCE_ID, now_ms);
     if (group->leader) kafka_classic_text_set(&group->former_leader, group->leader->profile.id);
     struct kafka_classic_member *member = kafka_classic_member_put(group, profile, former);
     if (group->state != KAFKA_CLASSIC_STABLE ||
         !rt_bytes_equal(kafka_classic_vote(group), rt_buf_bytes(&group->protocol)))
         return member_await_generation(group, member, request, now_ms);
-    member_hold(group, member, request);
+    member_hold_request(group, member, request);
     group->returned = member;
     group_store(group, now_ms);
 }
@@ -260,12 +260,12 @@ static int16_t newcomer_join(struct kafka_classic *group, const struct kafka_cla
     if (!join_fits(join, &profile, former)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
     if (!join->profile.id.size && !profile.instance_id.size && join->takes_invitation) {
         kafka_classic_invite(group, profile.id, now_ms + profile.session_ms);
-        check_by(group, now_ms + profile.session_ms);
+        check_schedule(group, now_ms + profile.session_ms);
         return PROTO_KAFKA_MEMBER_ID_REQUIRED;
     }
     kafka_classic_text_set(&group->protocol_type, join->protocol_type);
     if (former)
-        instance_return(group, &profile, request, now_ms);
+        static_member_rejoin(group, &profile, request, now_ms);
     else
         member_await_generation(group, kafka_classic_member_put(group, &profile, NULL), request,
                                 now_ms);
@@ -289,7 +289,7 @@ static int16_t member_rejoin(struct kafka_classic *group, const struct kafka_cla
     }
     profile.instance_id = member->profile.instance_id;
     if (!join_fits(join, &profile, member)) return PROTO_KAFKA_GROUP_MAX_SIZE_REACHED;
-    member_release(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
+    member_answer_held(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
     member_await_generation(group, kafka_classic_member_put(group, &profile, member), request,
                             now_ms);
     return 0;
@@ -330,8 +330,8 @@ int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_class
         group->events->synced(group, request, 0, member);
         return 0;
     }
-    member_release(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
-    member_hold(group, member, request);
+    member_answer_held(group, member, PROTO_KAFKA_REBALANCE_IN_PROGRESS, now_ms);
+    member_hold_request(group, member, request);
     if (member != group->leader) return 0;
     for (size_t i = 0; i < sync->share_count; i++) {
         struct kafka_classic_member *owner = kafka_classic_member(group, sync->shares[i].member_id);

@@ -16,7 +16,7 @@ static int16_t member_error(int16_t error) {
 
 // Returns the handlers of another kind of group that has members and serves classic requests, or
 // NULL.
-static const struct kafka_classic_calls *host_of(const struct coord_group *group) {
+static const struct kafka_classic_calls *classic_calls_of(const struct coord_group *group) {
     return coord_group_has_members(group) ? kafka_kind_calls(group->kind)->classic_calls : NULL;
 }
 
@@ -63,14 +63,14 @@ static int16_t join_admit(struct coord_group *group,
     if (!body->protocol_type.size || !body->protocols_count ||
         body->protocols_count > KAFKA_CLASSIC_PROTOCOLS_MAX)
         return PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (host_of(group)) return 0;
+    if (classic_calls_of(group)) return 0;
     if (body->member_id.size && !kafka_classic_of(group)) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
     int16_t error = kafka_group_claim(group, &kafka_classic_kind);
     return error == PROTO_KAFKA_GROUP_ID_NOT_FOUND ? PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL
                                                    : error;
 }
 
-static void join_run(struct kafka_group_call *call) {
+static void join_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_join_group_request *body = call->request->body;
     struct proto_kafka_join_group_response *response = call->request->response;
     struct coord_group *group = call->group;
@@ -79,7 +79,7 @@ static void join_run(struct kafka_group_call *call) {
     const struct rt_bytes prefix =
         body->group_instance_id.size ? body->group_instance_id : call->request->header.client_id;
     response->member_id = body->member_id.size ? body->member_id : member_id_new(call, prefix);
-    if (host_of(group)) return host_of(group)->join(call);
+    if (classic_calls_of(group)) return classic_calls_of(group)->join(call);
     struct kafka_classic *classic = kafka_classic_of(group);
     struct kafka_classic_join join = {.profile = profile_of(call),
                                       .protocol_type = body->protocol_type,
@@ -88,7 +88,7 @@ static void join_run(struct kafka_group_call *call) {
     size_t bytes = kafka_classic_profile_bytes(&join.profile) + body->protocol_type.size;
     join.may_grow =
         classic->bytes + bytes <= broker_service_message_size_max(group->groups->service) &&
-        coord_group_has_room(group, bytes);
+        coord_group_has_memory(group, bytes);
     if (!body->member_id.size) join.new_id = response->member_id;
     error = kafka_classic_join(classic, &join, call, coord_now_ms(group->groups));
     kafka_classic_changed(group);
@@ -111,19 +111,21 @@ static void join_fail(struct kafka_request *request, size_t index, int16_t error
 }
 
 void kafka_join_group_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .operation = BROKER_OP_READ, .run = join_run, .fail = join_fail, .withdraw = join_withdraw};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_READ,
+                                               .run = join_group_serve,
+                                               .fail = join_fail,
+                                               .withdraw = join_withdraw};
     const struct proto_kafka_join_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
 
 // SYNCGROUP
 
-static void sync_run(struct kafka_group_call *call) {
+static void sync_group_serve(struct kafka_group_call *call) {
     const struct proto_kafka_sync_group_request *body = call->request->body;
     struct coord_group *group = call->group;
     struct kafka_classic *classic = kafka_classic_of(group);
-    if (host_of(group)) return host_of(group)->sync(call);
+    if (classic_calls_of(group)) return classic_calls_of(group)->sync(call);
     if (!classic) return kafka_group_call_fail(call, PROTO_KAFKA_UNKNOWN_MEMBER_ID);
     struct kafka_classic_share *shares =
         rt_arena_zero(&call->request->arena, body->assignments_count + 1, sizeof(*shares));
@@ -135,7 +137,7 @@ static void sync_run(struct kafka_group_call *call) {
     }
     // Even in a namespace without free memory, admitted members still get assignments of usual
     // size.
-    if (bytes > classic->bytes && !coord_group_has_room(group, bytes))
+    if (bytes > classic->bytes && !coord_group_has_memory(group, bytes))
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_MAX_SIZE_REACHED);
     const struct kafka_classic_sync sync = {
         .sender = {body->member_id, body->group_instance_id, body->generation_id},
@@ -160,20 +162,22 @@ static void sync_fail(struct kafka_request *request, size_t index, int16_t error
 }
 
 void kafka_sync_group_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .operation = BROKER_OP_READ, .run = sync_run, .fail = sync_fail, .withdraw = sync_withdraw};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_READ,
+                                               .run = sync_group_serve,
+                                               .fail = sync_fail,
+                                               .withdraw = sync_withdraw};
     const struct proto_kafka_sync_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
 
 // HEARTBEAT
 
-static void heartbeat_run(struct kafka_group_call *call) {
+static void heartbeat_serve(struct kafka_group_call *call) {
     const struct proto_kafka_heartbeat_request *body = call->request->body;
     const struct kafka_classic_sender sender = {body->member_id, body->group_instance_id,
                                                 body->generation_id};
     struct kafka_classic *classic = kafka_classic_of(call->group);
-    if (host_of(call->group)) return host_of(call->group)->heartbeat(call);
+    if (classic_calls_of(call->group)) return classic_calls_of(call->group)->heartbeat(call);
     if (!classic) return kafka_group_call_fail(call, PROTO_KAFKA_UNKNOWN_MEMBER_ID);
     kafka_group_call_fail(
         call, kafka_classic_heartbeat(classic, &sender, coord_now_ms(call->group->groups)));
@@ -187,7 +191,7 @@ static void heartbeat_fail(struct kafka_request *request, size_t index, int16_t 
 
 void kafka_heartbeat_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {
-        .operation = BROKER_OP_READ, .run = heartbeat_run, .fail = heartbeat_fail};
+        .operation = BROKER_OP_READ, .run = heartbeat_serve, .fail = heartbeat_fail};
     const struct proto_kafka_heartbeat_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
@@ -217,9 +221,9 @@ static void members_leave(struct kafka_classic *classic, struct kafka_request *r
 
 // The last member to leave is answered only once the empty group is stored; otherwise the next
 // coordinator would wait for it.
-static void leave_run(struct kafka_group_call *call) {
+static void leave_group_serve(struct kafka_group_call *call) {
     struct kafka_classic *classic = kafka_classic_of(call->group), empty = {0};
-    if (host_of(call->group)) return host_of(call->group)->leave(call);
+    if (classic_calls_of(call->group)) return classic_calls_of(call->group)->leave(call);
     members_leave(classic ? classic : &empty, call->request, coord_now_ms(call->group->groups));
     if (!classic) return kafka_group_call_end(call);
     kafka_classic_changed(call->group);
@@ -237,7 +241,7 @@ static void leave_fail(struct kafka_request *request, size_t index, int16_t erro
 
 void kafka_leave_group_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {
-        .operation = BROKER_OP_READ, .run = leave_run, .fail = leave_fail};
+        .operation = BROKER_OP_READ, .run = leave_group_serve, .fail = leave_fail};
     const struct proto_kafka_leave_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }

@@ -28,8 +28,8 @@ struct kafka_view_of_space {
 
 // RECORDS
 
-static void commit_show(struct kafka_offsets_log *log, const struct coord_group *group,
-                        struct rt_bytes name, const struct coord_stored *stored) {
+static void commit_log_write(struct kafka_offsets_log *log, const struct coord_group *group,
+                             struct rt_bytes name, const struct coord_stored *stored) {
     struct coord_offset offset = {0};
     coord_offset_name_decode(name, &offset);
     const struct kafka_shown_key key = {KAFKA_SHOWN_COMMIT, group->name, offset.topic,
@@ -43,12 +43,12 @@ static void commit_show(struct kafka_offsets_log *log, const struct coord_group 
 }
 
 // Shows the group's present record with this name, or that there is none.
-static void record_show(struct kafka_view_of_space *view, const struct coord_group *group,
-                        enum coord_section section, struct rt_bytes name) {
+static void record_log_write(struct kafka_view_of_space *view, const struct coord_group *group,
+                             enum coord_section section, struct rt_bytes name) {
     const struct coord_stored *stored = coord_group_record(group, section, name);
     if (stored && stored->stored_ms <= view->end_ms) return;
     view->log.record_ms = (int64_t)(stored ? stored->stored_ms : coord_wall_ms(group->groups));
-    if (section == COORD_SECTION_OFFSETS) commit_show(&view->log, group, name, stored);
+    if (section == COORD_SECTION_OFFSETS) commit_log_write(&view->log, group, name, stored);
     if (section < COORD_SECTION_KINDS) return;
     const struct coord_group_kind *kind = group->groups->kinds[section - COORD_SECTION_KINDS];
     if (kind && kafka_kind_calls(kind)->show)
@@ -57,7 +57,7 @@ static void record_show(struct kafka_view_of_space *view, const struct coord_gro
 
 // THE LIFE OF A VIEW
 
-static void view_settle(struct kafka_view_of_space *view) {
+static void view_trim_and_charge(struct kafka_view_of_space *view) {
     const struct coord_groups *groups = view->coordinator->groups;
     kafka_offsets_log_drop_tombstones(&view->log, (int64_t)coord_wall_ms(groups) - KEPT_MS);
     rt_charge_set(&view->charge, rt_state_budget(groups->loop, view->account),
@@ -85,7 +85,7 @@ static void view_fill(struct kafka_view_of_space *view, const struct coord_group
         for (enum coord_section section = 0; section < COORD_SECTIONS; section++) {
             for (const struct coord_stored *each = group->records[section]; each;
                  each = each->hh.next)
-                record_show(view, group, section, each->name);
+                record_log_write(view, group, section, each->name);
         }
     }
 }
@@ -95,7 +95,7 @@ static struct kafka_view_of_space *view_new(struct coord_machine *coordinator,
                                             struct rt_bytes name) {
     struct kafka_server *server = coordinator->groups->context;
     struct kafka_coordinator *own = coordinator->own;
-    const struct coord_group_space *space = coord_machine_space(coordinator, name);
+    const struct coord_group_space *space = coord_machine_namespace(coordinator, name);
     struct rt_account *account = broker_space_account(server->loop, name);
     struct rt_budget *budget = rt_state_budget(server->loop, account);
     if (!rt_budget_admits(budget,
@@ -133,7 +133,8 @@ static struct kafka_view_of_space *view_find(struct coord_machine *coordinator,
     return NULL;
 }
 
-void kafka_views_follow(struct coord_machine *coordinator, const struct broker_record *record) {
+void kafka_views_apply_record(struct coord_machine *coordinator,
+                              const struct broker_record *record) {
     const struct kafka_coordinator *own = coordinator->own;
     struct coord_record_key key;
     if (!own->views || !coord_record_key_decode(record->key, &coordinator->scratch, &key)) return;
@@ -141,8 +142,8 @@ void kafka_views_follow(struct coord_machine *coordinator, const struct broker_r
     if (!view) return;
     const struct coord_group *group = coord_group_open(
         coordinator, RT_BYTES(key.space.data, key.space.size + 1 + key.group.size));
-    record_show(view, group, key.section, key.name);
-    view_settle(view);
+    record_log_write(view, group, key.section, key.name);
+    view_trim_and_charge(view);
 }
 
 void kafka_views_close(struct coord_machine *coordinator) {
@@ -153,7 +154,8 @@ void kafka_views_close(struct coord_machine *coordinator) {
 
 // READING
 
-static void question_answer(struct kafka_offsets_read *read, const struct kafka_offsets_log *log) {
+static void offset_query_answer(struct kafka_offsets_read *read,
+                                const struct kafka_offsets_log *log) {
     struct broker_offset_answer *answer = &read->answer;
     enum broker_offset_subject subject = read->question.subject;
     answer->offset = answer->timestamp = -1;
@@ -183,8 +185,8 @@ static void on_confirmed(struct broker_machine_write *write, const struct broker
     broker_machine_answer(&rt_container_of(write, struct kafka_offsets_read, write)->call, refusal);
 }
 
-static void read_run(struct broker_machine_call *call, struct broker_machine *machine,
-                     void *state) {
+static void view_read_serve(struct broker_machine_call *call, struct broker_machine *machine,
+                            void *state) {
     struct kafka_offsets_read *read = rt_container_of(call, struct kafka_offsets_read, call);
     struct kafka_view_of_space *view = view_find(state, read->space);
     if (!view) view = view_new(state, read->space);
@@ -192,11 +194,11 @@ static void read_run(struct broker_machine_call *call, struct broker_machine *ma
         read->error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
         return broker_machine_answer(call, NULL);
     }
-    view_settle(view);
+    view_trim_and_charge(view);
     rt_timer_after(&view->expiry, KEPT_MS * RT_NS_PER_MS);
     read->answer.bounds =
         (struct broker_offset_bounds){view->log.start, view->log.end, view->log.end};
-    (read->fetches ? records_read : question_answer)(read, &view->log);
+    (read->fetches ? records_read : offset_query_answer)(read, &view->log);
     if (!read->error && read->question.subject != BROKER_OFFSET_CONFIRMED_END)
         return broker_machine_answer(call, NULL);
     read->write.done = on_confirmed;
@@ -214,7 +216,9 @@ static void on_read(struct broker_machine_call *call, const struct broker_refusa
 }
 
 void kafka_views_read(struct broker_machines *machines, struct kafka_offsets_read *read) {
-    read->call = (struct broker_machine_call){
-        .partition = read->partition, .names_partition = true, .run = read_run, .done = on_read};
+    read->call = (struct broker_machine_call){.partition = read->partition,
+                                              .names_partition = true,
+                                              .run = view_read_serve,
+                                              .done = on_read};
     broker_machine_call_start(machines, &read->call);
 }

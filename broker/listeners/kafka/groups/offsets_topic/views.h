@@ -10,7 +10,8 @@
 // For struct kafka_offsets_topic.
 void kafka_views_read(struct broker_machines *machines, struct kafka_offsets_read *read);
 // Called after the coordinator has applied the record.
-void kafka_views_follow(struct coord_machine *coordinator, const struct broker_record *record);
+void kafka_views_apply_record(struct coord_machine *coordinator,
+                              const struct broker_record *record);
 void kafka_views_close(struct coord_machine *coordinator);
 
 #endif
