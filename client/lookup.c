@@ -84,7 +84,7 @@ void client_lookup_cancel(struct client_lookup *lookup) {
     client_request_cancel(&lookup->request);
 }
 
-// QUESTIONS
+// REQUESTS
 
 static void retried_answered(struct client_request *request,
                              const struct client_response *response) {

@@ -70,6 +70,7 @@ PRIVATE_WORDS = {
     "lane": ("worker", ("runtime/",)),
     "companion": ("staging topic", ()),
     "sight": ("decision or view", ()),
+    "question": ("request or query", ()),
 }
 
 # The interval of a poll, and the names that hide one if the interval is short

@@ -25,7 +25,7 @@ struct ledger_filling {
     struct ledger_read read;
     struct fill_add *adds;
     unsigned unanswered;
-    rt_err err;        // of an add, or of a question for room
+    rt_err err;        // of an add, or of a request for room
     int64_t room;      // the least of the bookies
     unsigned fullest;  // the slot with that room
     int64_t next;      // the first entry of the next round

@@ -108,7 +108,7 @@ void ledger_request_refused(struct ledger_request *request, int32_t zk_err) {
     ledger_request_end(request, meta_err_from_zk(zk_err));
 }
 
-// Without its operation, a request ends when its outstanding question to the metadata service is
+// Without its operation, a request ends when its outstanding request to the metadata service is
 // answered.
 void ledger_store_cancel(struct ledger_store_op *op) {
     struct ledger_request *request = op->request;

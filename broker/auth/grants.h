@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_AUTH_GRANTS_H
 #define GEMINGA_BROKER_AUTH_GRANTS_H
 
-#include "broker/auth/rules/question.h"
+#include "broker/auth/rules/request.h"
 #include "broker/names/topic.h"
 #include "runtime/json/json.h"
 
@@ -31,7 +31,7 @@ struct broker_access_request {
     // Without `topic`: the permission on any one topic of the namespace is enough.
     bool accepts_any_topic;
     // What rules are asked. The members above say what a grant has to give.
-    struct broker_question question;
+    struct broker_request access_query;
     bool asks_only_denials;  // it is permitted unless a rule denies it
 };
 
@@ -46,7 +46,7 @@ bool broker_grants_allow(const json_t *tenant, const json_t *space, const char *
 
 bool broker_grants_name_administrator(const json_t *tenant, const char *role);
 // Whether the namespace's limits on subscriptions let a rule permit the request. They do not bind a
-// question that names its resource, since Kafka's groups have ACLs of their own.
+// request that names its resource, since Kafka's groups have ACLs of their own.
 bool broker_grants_admit(const json_t *space, const char *role,
                          const struct broker_access_request *request);
 

@@ -20,7 +20,7 @@ enum broker_owned_kind {
     BROKER_OWNED_STAGING = 'h'  // GROUP.TOPIC (broker/names/staging_topics.h)
 };
 
-// The value of `client` in a broker_question about a RocketMQ group, which is distinct from the
+// The value of `client` in a broker_request about a RocketMQ group, which is distinct from the
 // Kafka group of that name.
 #define BROKER_OWNED_BY_ROCKETMQ "rocketmq"
 
@@ -29,7 +29,7 @@ enum { BROKER_OWNED_NAME_MAX = 512, BROKER_OWNED_KEY_MAX = 1 + BROKER_OWNED_NAME
 struct broker_owned {
     enum broker_owned_kind kind;
     struct rt_bytes space, name;
-    struct broker_question question;  // An ACL that allows it opens the name to its principal.
+    struct broker_request access_query;  // An ACL that allows it opens the name to its principal.
 };
 
 struct broker_name_owner {

@@ -18,102 +18,101 @@ enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };
 
 struct health_subject {
     const char *path;
-    void (*take)(struct health_survey *self, const struct health_question *question);
+    void (*take)(struct health_survey *self, const struct health_request *request);
     size_t fact;
     const char *name;  // for the finding `notAsked`; NULL: the lack has a finding of its own
 };
 
 // TAKING ANSWERS
 
-static json_t **fact_of(struct health_survey *self, const struct health_question *question) {
-    return (json_t **)(void *)((char *)&self->facts + question->subject->fact);
+static json_t **fact_of(struct health_survey *self, const struct health_request *request) {
+    return (json_t **)(void *)((char *)&self->facts + request->subject->fact);
 }
 
 // Returns whether the request has failed. 404 and 405 do not count: they mean that the broker is
 // older, or that the listener is off.
-static bool has_failed(const struct health_question *question) {
-    return !question->answer && question->status != 404 && question->status != 405;
+static bool has_failed(const struct health_request *request) {
+    return !request->answer && request->status != 404 && request->status != 405;
 }
 
-static json_t *failure_of(const struct health_question *question) {
-    return question->status ? json_sprintf("the answer has status %d", question->status)
-                            : json_string("no answer came");
+static json_t *failure_of(const struct health_request *request) {
+    return request->status ? json_sprintf("the answer has status %d", request->status)
+                           : json_string("no answer came");
 }
 
-static void fact_store(struct health_survey *self, const struct health_question *question) {
-    json_t **fact = fact_of(self, question);
-    if (question->answer) {
+static void fact_store(struct health_survey *self, const struct health_request *request) {
+    json_t **fact = fact_of(self, request);
+    if (request->answer) {
         json_decref(*fact);
-        *fact = json_incref(question->answer);
+        *fact = json_incref(request->answer);
     }
-    if (has_failed(question) && question->subject->name)
-        json_object_set_new(self->facts.unasked, question->subject->name, failure_of(question));
+    if (has_failed(request) && request->subject->name)
+        json_object_set_new(self->facts.unasked, request->subject->name, failure_of(request));
 }
 
-static void damage_store(struct health_survey *self, const struct health_question *question) {
-    fact_store(self, question);
-    self->facts.is_damage_unknown = has_failed(question);
+static void damage_store(struct health_survey *self, const struct health_request *request) {
+    fact_store(self, request);
+    self->facts.is_damage_unknown = has_failed(request);
 }
 
 // Keeps only a few keys, because a role that may read the report is not always allowed to read the
 // whole configuration.
-static void config_store(struct health_survey *self, const struct health_question *question) {
+static void config_store(struct health_survey *self, const struct health_request *request) {
     static const char *const keys[] = {"clusterName",
                                        "authenticationEnabled",
                                        "loadBalancerEnabled",
                                        "loadBalancerReportUpdateMaxIntervalMinutes",
                                        "managedLedgerDefaultEnsembleSize",
                                        "webSocketServiceEnabled"};
-    if (!question->answer) return fact_store(self, question);
+    if (!request->answer) return fact_store(self, request);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        json_t *value = json_object_get(question->answer, keys[i]);
+        json_t *value = json_object_get(request->answer, keys[i]);
         if (value) json_object_set(self->facts.config, keys[i], value);
     }
 }
 
 // Stores a broker's view. It is null if the broker has not answered, and {} if it has none or
 // refuses the request.
-static void view_store(struct health_survey *self, const struct health_question *question) {
-    const char *told = json_string_value(json_object_get(question->answer, "brokerId"));
-    const char *id = question->broker ? question->broker : told ? told : self->own_id;
-    if (!question->broker && told)
+static void view_store(struct health_survey *self, const struct health_request *request) {
+    const char *told = json_string_value(json_object_get(request->answer, "brokerId"));
+    const char *id = request->broker ? request->broker : told ? told : self->own_id;
+    if (!request->broker && told)
         json_object_set_new(self->facts.config, "brokerId", json_string(told));
-    if (!id) return fact_store(self, question);
-    json_t *view = told && strcmp(told, id) == 0 ? json_incref(question->answer)
-                   : !told && question->status   ? json_object()
+    if (!id) return fact_store(self, request);
+    json_t *view = told && strcmp(told, id) == 0 ? json_incref(request->answer)
+                   : !told && request->status    ? json_object()
                                                  : json_null();
     json_object_set_new(self->facts.views, id, view);
-    if (has_failed(question)) json_object_set_new(self->failures, id, failure_of(question));
+    if (has_failed(request)) json_object_set_new(self->failures, id, failure_of(request));
 }
 
 static const char *queried_broker_id(const struct health_survey *self,
-                                     const struct health_question *question) {
-    return question->broker ? question->broker : self->own_id;
+                                     const struct health_request *request) {
+    return request->broker ? request->broker : self->own_id;
 }
 
-static void topics_store(struct health_survey *self, const struct health_question *question) {
-    const char *id = queried_broker_id(self, question);
-    json_t *count = json_object_get(question->answer, "topicCount");
-    json_array_extend(*fact_of(self, question), json_object_get(question->answer, "topics"));
+static void topics_store(struct health_survey *self, const struct health_request *request) {
+    const char *id = queried_broker_id(self, request);
+    json_t *count = json_object_get(request->answer, "topicCount");
+    json_array_extend(*fact_of(self, request), json_object_get(request->answer, "topics"));
     if (count)
         json_object_set(self->counts, id, count);
     else
-        json_object_set_new(self->failures, id, failure_of(question));
+        json_object_set_new(self->failures, id, failure_of(request));
 }
 
-static void blocked_store(struct health_survey *self, const struct health_question *question) {
-    json_t *rows = json_object_get(question->answer, "groups"), *row;
+static void blocked_store(struct health_survey *self, const struct health_request *request) {
+    json_t *rows = json_object_get(request->answer, "groups"), *row;
     size_t i = 0;
-    topics_store(self, question);
+    topics_store(self, request);
     json_array_foreach(rows, i, row)
-        json_object_set_new(row, "broker", json_string(queried_broker_id(self, question)));
+        json_object_set_new(row, "broker", json_string(queried_broker_id(self, request)));
     json_array_extend(self->facts.groups, rows);
 }
 
-static void reason_store(struct health_survey *self, const struct health_question *question) {
-    if (question->answer)
-        json_object_set(json_array_get(self->facts.groups, question->group), "why",
-                        question->answer);
+static void reason_store(struct health_survey *self, const struct health_request *request) {
+    if (request->answer)
+        json_object_set(json_array_get(self->facts.groups, request->group), "why", request->answer);
 }
 
 // SUBJECTS
@@ -147,22 +146,22 @@ static_assert(HEALTH_TOPICS == 5 && HEALTH_GROUPS == 10);
 
 // ROUNDS
 
-static struct health_question *query_add(struct health_survey *self,
-                                         const struct health_subject *subject, const char *id) {
+static struct health_request *query_add(struct health_survey *self,
+                                        const struct health_subject *subject, const char *id) {
     if (self->count == self->capacity) {
-        struct health_question *former = self->questions;
+        struct health_request *former = self->queries;
         self->capacity = 2 * self->capacity + 16;
-        self->questions = rt_arena_zero(&self->arena, self->capacity, sizeof(*former));
-        if (former) memcpy(self->questions, former, self->count * sizeof(*former));
+        self->queries = rt_arena_zero(&self->arena, self->capacity, sizeof(*former));
+        if (former) memcpy(self->queries, former, self->count * sizeof(*former));
     }
     if (id && self->own_id && strcmp(id, self->own_id) == 0) id = NULL;
-    struct health_question *question = &self->questions[self->count++];
-    *question =
-        (struct health_question){.broker = id ? rt_arena_text(&self->arena, rt_bytes_of(id)) : NULL,
-                                 .record = id ? json_object_get(self->records, id) : NULL,
-                                 .path = subject->path,
-                                 .subject = subject};
-    return question;
+    struct health_request *request = &self->queries[self->count++];
+    *request =
+        (struct health_request){.broker = id ? rt_arena_text(&self->arena, rt_bytes_of(id)) : NULL,
+                                .record = id ? json_object_get(self->records, id) : NULL,
+                                .path = subject->path,
+                                .subject = subject};
+    return request;
 }
 
 // Processes the responses of a round. With `retries`, a request that failed at once is retried in
@@ -171,14 +170,14 @@ static void replies_process(struct health_survey *self, bool retries) {
     const size_t count = self->count;
     self->count = 0;
     for (size_t i = 0; i < count; i++) {
-        struct health_question question = self->questions[i];
-        const bool may_pass = question.status ? question.status >= 500 : !question.is_late;
+        struct health_request request = self->queries[i];
+        const bool may_pass = request.status ? request.status >= 500 : !request.is_late;
         if (retries && may_pass) {
-            question.status = 0;
-            self->questions[self->count++] = question;
+            request.status = 0;
+            self->queries[self->count++] = request;
         } else {
-            question.subject->take(self, &question);
-            json_decref(question.answer);
+            request.subject->take(self, &request);
+            json_decref(request.answer);
         }
     }
 }
@@ -249,9 +248,9 @@ static void reason_query(struct health_survey *self, size_t index) {
     broker_name_encode(rt_bytes_of(subscription), &once);
     broker_name_encode(rt_buf_bytes(&once), &path);
     rt_buf_print(&path, "/why-blocked");
-    struct health_question *question = query_add(self, &reason, health_text_of(group, "broker"));
-    question->path = rt_arena_text(&self->arena, rt_buf_bytes(&path));
-    question->group = index;
+    struct health_request *request = query_add(self, &reason, health_text_of(group, "broker"));
+    request->path = rt_arena_text(&self->arena, rt_buf_bytes(&path));
+    request->group = index;
     rt_buf_fini(&once);
     rt_buf_fini(&path);
 }

@@ -1,4 +1,4 @@
-// The questions to the admin API from whose answers a cluster is judged. They come in rounds. The
+// The requests to the admin API from whose answers a cluster is judged. They come in rounds. The
 // caller asks those of a round at once:
 //
 //     health_survey_init(&survey, own_id);
@@ -17,7 +17,7 @@ enum { HEALTH_TIMEOUT_MS = 5000 };
 
 struct health_subject;
 
-struct health_question {
+struct health_request {
     const char *broker;    // NULL: the one that judges
     const json_t *record;  // of `broker`, with its addresses as in a registration
     const char *path;      // of a GET request, with the query
@@ -31,7 +31,7 @@ struct health_question {
 };
 
 struct health_survey {
-    struct health_question *questions;
+    struct health_request *queries;
     size_t count;
     unsigned pause_ms;
 

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { QUESTION_MS = 2000, BROKERS_MAX = 1000, URL_SIZE = PROXY_TARGET_SIZE + 16 };
+enum { REQUEST_MS = 2000, BROKERS_MAX = 1000, URL_SIZE = PROXY_TARGET_SIZE + 16 };
 
-struct question {
+struct access_query {
     struct rt_list link;
     struct proxy_discovery *discovery;
     struct rt_http_client http;
@@ -18,28 +18,28 @@ static void discovery_end(struct proxy_discovery *discovery) {
     discovery->done(discovery, discovery->err);
 }
 
-static rt_err reply_parse(struct question *question) {
-    const struct rt_http_response *response = &question->http.response;
+static rt_err reply_parse(struct access_query *access_query) {
+    const struct rt_http_response *response = &access_query->http.response;
     json_t *answer = NULL;
     if (response->status == 401 || response->status == 403) return RT_EACCESS;
     if (response->status != 200 || rt_json_parse(rt_buf_bytes(&response->body), &answer, NULL))
         return RT_EPROTO;
-    bool is_valid = question->parse(question->discovery, answer);
+    bool is_valid = access_query->parse(access_query->discovery, answer);
     json_decref(answer);
     return is_valid ? RT_OK : RT_EPROTO;
 }
 
 static void on_reply(struct rt_http_client *http, rt_err err) {
-    struct question *question = rt_container_of(http, struct question, http);
-    struct proxy_discovery *discovery = question->discovery;
-    if (!err) err = discovery->err == RT_ECANCELED ? RT_ECANCELED : reply_parse(question);
+    struct access_query *access_query = rt_container_of(http, struct access_query, http);
+    struct proxy_discovery *discovery = access_query->discovery;
+    if (!err) err = discovery->err == RT_ECANCELED ? RT_ECANCELED : reply_parse(access_query);
     if (err)
         rt_log_debug("proxy", "census failed server=%s err=%s", http->address, rt_err_name(err));
     if (!discovery->err) discovery->err = err;
     rt_http_response_fini(&http->response);
-    rt_list_remove(&question->link);
-    rt_free(question);
-    if (rt_list_is_empty(&discovery->questions)) discovery_end(discovery);
+    rt_list_remove(&access_query->link);
+    rt_free(access_query);
+    if (rt_list_is_empty(&discovery->requests)) discovery_end(discovery);
 }
 
 static void ask(struct proxy_discovery *discovery, const char *url, const char *path,
@@ -52,13 +52,13 @@ static void ask(struct proxy_discovery *discovery, const char *url, const char *
                                                    .tls = &shard->site->config->client_tls,
                                                    .first_host =
                                                        rt_random_u64(rt_loop_random(shard->loop)),
-                                                   .timeout_ms = QUESTION_MS};
-    struct question *question = RT_NEW(struct question);
-    question->discovery = discovery;
-    question->parse = parse;
-    question->http.done = on_reply;
-    rt_list_push_back(&discovery->questions, &question->link);
-    rt_http_client_start(&question->http, shard->loop, &request);
+                                                   .timeout_ms = REQUEST_MS};
+    struct access_query *access_query = RT_NEW(struct access_query);
+    access_query->discovery = discovery;
+    access_query->parse = parse;
+    access_query->http.done = on_reply;
+    rt_list_push_back(&discovery->requests, &access_query->link);
+    rt_http_client_start(&access_query->http, shard->loop, &request);
 }
 
 static bool url_report(struct proxy_discovery *discovery, const json_t *url) {
@@ -124,12 +124,12 @@ static void on_credentials(struct client_credentials_request *request, rt_err er
 void proxy_discovery_start(struct proxy_discovery *discovery, struct proxy_shard *shard) {
     discovery->shard = shard;
     discovery->err = RT_OK;
-    rt_list_init(&discovery->questions);
+    rt_list_init(&discovery->requests);
     client_credentials_get(shard->credentials, &discovery->credentials, on_credentials);
 }
 
 void proxy_discovery_cancel(struct proxy_discovery *discovery) {
     discovery->err = RT_ECANCELED;
-    rt_list_each (node, &discovery->questions)
-        rt_http_client_cancel(&rt_container_of(node, struct question, link)->http);
+    rt_list_each (node, &discovery->requests)
+        rt_http_client_cancel(&rt_container_of(node, struct access_query, link)->http);
 }

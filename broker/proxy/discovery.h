@@ -17,7 +17,7 @@ struct proxy_discovery {
     struct proxy_shard *shard;
     struct client_credentials_request credentials;
     struct rt_buf headers;
-    struct rt_list questions;
+    struct rt_list requests;
     rt_err err;
 };
 

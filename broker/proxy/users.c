@@ -2,7 +2,7 @@
 
 #include "broker/auth/own_login.h"
 
-enum { QUESTION_MS = 5000 };
+enum { REQUEST_MS = 5000 };
 
 static void on_reply(struct rt_http_client *http, rt_err err) {
     struct proxy_users *self = rt_container_of(http, struct proxy_users, http);
@@ -39,15 +39,15 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
                                                    .headers = (const char *)headers.data,
                                                    .tls = &config->client_tls,
                                                    .first_host = self->host,
-                                                   .timeout_ms = QUESTION_MS};
+                                                   .timeout_ms = REQUEST_MS};
     rt_http_client_start(&self->http, self->shard->loop, &request);
     rt_buf_fini(&headers);
 }
 
-static void query_send(struct broker_user_mirror *mirror, const char *question) {
+static void query_send(struct broker_user_mirror *mirror, const char *access_query) {
     struct proxy_users *self = rt_container_of(mirror, struct proxy_users, mirror);
     rt_buf_clear(&self->target);
-    rt_buf_print(&self->target, BROKER_USER_MIRROR_PATH "?buckets=%s%c", question, 0);
+    rt_buf_print(&self->target, BROKER_USER_MIRROR_PATH "?buckets=%s%c", access_query, 0);
     client_credentials_get(self->shard->credentials, &self->credentials, on_credentials);
 }
 

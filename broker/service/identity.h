@@ -132,9 +132,9 @@ struct broker_access {
     // wants created; "": none.
     struct rt_bytes subscription;
     bool accepts_any_topic;  // the permission on any one topic of `space` is enough
-    // The request that is put to the rules (broker/auth/rules/question.h). The members above say
+    // The request that is put to the rules (broker/auth/rules/request.h). The members above say
     // what a grant has to give if no rule decides.
-    struct broker_question question;
+    struct broker_request access_query;
     bool asks_only_denials;  // it is permitted unless a rule denies it, as for a copy of messages
     bool is_quiet;           // a refusal is no denial for the audit log, as when a list is filtered
 };

@@ -16,7 +16,7 @@ enum { SPENT_MAX = 10000 };
 
 struct mark {
     uint64_t id, noted_ns;
-    int64_t pair, epoch, last_cut;  // of the role at the first question
+    int64_t pair, epoch, last_cut;  // of the role at the first request
     UT_hash_handle hh;
 };
 

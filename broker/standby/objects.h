@@ -2,8 +2,8 @@
 // once the standby has acknowledged a cut that no longer names them, and a primary that is cut off
 // deletes none.
 //
-// The first question about some objects notes the number n of the last cut that was offered. Cut
-// n + 1 may have been taken already, but cut n + 2 begins after that question. No question waits
+// The first request about some objects notes the number n of the last cut that was offered. Cut
+// n + 1 may have been taken already, but cut n + 2 begins after that request. No request waits
 // for a cut: deleters ask again, and all that have asked meanwhile are permitted by the same cut.
 // The numbers are only in memory, so after a restart the wait begins again.
 //

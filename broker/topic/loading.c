@@ -401,7 +401,7 @@ static void namespace_get(struct broker_topic *topic) {
 
 static void on_owner(struct broker_ask *ask, rt_err err) {
     struct broker_topic *topic = rt_container_of(ask, struct broker_topic_loading, ask)->topic;
-    ask->done = NULL;  // shows bundle_closing.c that the question is answered
+    ask->done = NULL;  // shows bundle_closing.c that the request is answered
     rt_arena_fini(&ask->arena);
     if (err == RT_ENOTFOUND || (!err && ask->owner == BROKER_OWNER_SELF))
         return namespace_get(topic);

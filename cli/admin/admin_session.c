@@ -248,17 +248,16 @@ json_t *admin_get(struct admin_session *session, const char *path, bool complain
     return is_good && !value ? json_null() : value;
 }
 
-static void query_complete(struct admin_question *question, struct http_exchange *exchange) {
+static void query_complete(struct admin_request *query, struct http_exchange *exchange) {
     struct rt_http_response *response = &exchange->answer.response;
     struct rt_why why;
-    question->status = exchange->err ? 0 : response->status;
-    if (question->status != 200 ||
-        rt_json_parse(rt_buf_bytes(&response->body), &question->answer, &why))
-        question->answer = NULL;
+    query->status = exchange->err ? 0 : response->status;
+    if (query->status != 200 || rt_json_parse(rt_buf_bytes(&response->body), &query->answer, &why))
+        query->answer = NULL;
     rt_http_response_fini(response);
 }
 
-void admin_get_all(struct admin_session *session, struct admin_question *questions, size_t count,
+void admin_get_all(struct admin_session *session, struct admin_request *requests, size_t count,
                    uint64_t timeout_ms) {
     if (count == 0 || !headers_build(session)) return;
     struct rt_arena arena = {0};
@@ -266,20 +265,20 @@ void admin_get_all(struct admin_session *session, struct admin_question *questio
     const char *headers =
         rt_arena_print(&arena, "%sX-Geminga-Relay: true\r\n", (const char *)session->headers.data);
     for (size_t i = 0; i < count; i++) {
-        const char *url = questions[i].url;
+        const char *url = requests[i].url;
         exchanges[i].request = (struct rt_http_client_request){
             .method = "GET",
             .url = url ? url : (const char *)session->url.data,
             .first_host = url ? 0 : session->first_host,
-            .target = questions[i].path[0] == '/'
-                          ? questions[i].path
-                          : rt_arena_print(&arena, "%s/%s", session->root, questions[i].path),
+            .target = requests[i].path[0] == '/'
+                          ? requests[i].path
+                          : rt_arena_print(&arena, "%s/%s", session->root, requests[i].path),
             .headers = headers,
             .tls = &session->tls,
             .timeout_ms = timeout_ms};
     }
     http_ask_all(session->machine, exchanges, count);
-    for (size_t i = 0; i < count; i++) query_complete(&questions[i], &exchanges[i]);
+    for (size_t i = 0; i < count; i++) query_complete(&requests[i], &exchanges[i]);
     rt_arena_fini(&arena);
 }
 

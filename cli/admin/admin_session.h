@@ -106,14 +106,14 @@ json_t *admin_get(struct admin_session *session, const char *path, bool complain
 
 // One of several GET requests that are sent concurrently and print no errors. Redirects are relayed
 // by the broker.
-struct admin_question {
+struct admin_request {
     const char *name;  // for the caller
     const char *url;   // NULL: that of the session
     const char *path;  // relative to the root
     int status;        // 0: there was no response
     json_t *answer;    // NULL unless the request has succeeded; the caller releases it
 };
-void admin_get_all(struct admin_session *session, struct admin_question *questions, size_t count,
+void admin_get_all(struct admin_session *session, struct admin_request *requests, size_t count,
                    uint64_t timeout_ms);
 // Further requests go to this broker, "http://host:port".
 void admin_session_move(struct admin_session *session, const char *url);

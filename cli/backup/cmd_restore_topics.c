@@ -194,20 +194,20 @@ static json_t *installation_choose(struct restoring *self) {
 
 // Adds sizes and offsets to the attempts. Returns false if one of them could not be read.
 static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt_arena *arena) {
-    struct admin_question questions[INSPECTIONS_AT_ONCE];
+    struct admin_request requests[INSPECTIONS_AT_ONCE];
     bool is_complete = true;
     for (size_t at = 0; at < json_array_size(attempts) && is_complete;) {
         size_t count = 0;
         for (; count < INSPECTIONS_AT_ONCE && at + count < json_array_size(attempts); count++) {
             const char *key = rt_json_text_of(json_array_get(attempts, at + count), "key");
-            questions[count] = (struct admin_question){
+            requests[count] = (struct admin_request){
                 .path = rt_arena_print(arena, "restore/objects/%s?from=%s",
                                        users_encode(arena, key), self->from)};
         }
-        admin_get_all(&self->session, questions, count, self->config.access.timeout_s * 1000);
+        admin_get_all(&self->session, requests, count, self->config.access.timeout_s * 1000);
         for (size_t i = 0; i < count; i++, at++) {
-            json_t *answer = questions[i].answer;
-            if (!answer && is_complete) answer = admin_get(&self->session, questions[i].path, true);
+            json_t *answer = requests[i].answer;
+            if (!answer && is_complete) answer = admin_get(&self->session, requests[i].path, true);
             is_complete &= json_object_update(json_array_get(attempts, at), answer) == 0;
             json_decref(answer);
         }

@@ -63,8 +63,8 @@ static bool header_fill(struct rt_buf *header, const char *auth) {
     return true;
 }
 
-static int ask(const struct meta_question *question) {
-    const char *admin = question->admin;
+static int ask(const struct meta_request *query) {
+    const char *admin = query->admin;
     char url[RT_HTTP_ADDRESS_SIZE];
     struct rt_real_options options = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct rt_machine *machine;
@@ -76,10 +76,10 @@ static int ask(const struct meta_question *question) {
         return CLI_FAILED;
     }
     rt_real_start(machine);
-    const struct rt_http_client_request request = {.method = question->method,
+    const struct rt_http_client_request request = {.method = query->method,
                                                    .url = url,
-                                                   .target = (const char *)question->target.data,
-                                                   .headers = (const char *)question->header.data,
+                                                   .target = (const char *)query->target.data,
+                                                   .headers = (const char *)query->header.data,
                                                    .silence_ms = META_SILENCE_MS};
     rt_err err = http_ask(machine, &request, &answer);
     int status = CLI_FAILED;
@@ -103,22 +103,22 @@ const char *meta_flag_value(const struct cli_call *call, int *at, const char *na
     return call->argv[++*at];
 }
 
-static bool timeout_parse(struct meta_question *question, const char *value) {
+static bool timeout_parse(struct meta_request *query, const char *value) {
     char *end;
-    question->timeout_s = strtoull(value, &end, 10);
-    return *value >= '0' && *value <= '9' && !*end && question->timeout_s <= UINT32_MAX;
+    query->timeout_s = strtoull(value, &end, 10);
+    return *value >= '0' && *value <= '9' && !*end && query->timeout_s <= UINT32_MAX;
 }
 
-static bool argument_apply(struct meta_question *question, const struct verb *verb,
+static bool argument_apply(struct meta_request *query, const struct verb *verb,
                            const char *argument, unsigned given) {
     unsigned first = verb->segment ? 1 : 0;
     if (given >= first + 2) return false;
     if (given < first) {
-        value_append(&question->target, argument);
+        value_append(&query->target, argument);
         return true;
     }
     const char *name = verb->arguments[given - first];
-    if (name) query_append(&question->target, name, argument);
+    if (name) query_append(&query->target, name, argument);
     return name != NULL;
 }
 
@@ -140,23 +140,23 @@ static bool flag_refuse(const struct verb *verb, const char *argument) {
     return false;
 }
 
-static bool request_fill(struct meta_question *question, const struct verb *verb,
+static bool request_fill(struct meta_request *query, const struct verb *verb,
                          const struct cli_call *call) {
     unsigned given = 0;
-    rt_buf_print(&question->target, "%s", verb->target);
+    rt_buf_print(&query->target, "%s", verb->target);
     for (int i = 1; i < call->argc; i++) {
         const char *argument = call->argv[i], *value;
         if ((value = meta_flag_value(call, &i, "--admin")) != NULL) {
-            question->admin = value;
+            query->admin = value;
         } else if ((value = meta_flag_value(call, &i, "--auth")) != NULL) {
-            if (!header_fill(&question->header, value))
+            if (!header_fill(&query->header, value))
                 return misuse_report(verb, "--auth is digest:USER:PASSWORD", "");
         } else if (verb->repeats && (value = meta_flag_value(call, &i, "--timeout")) != NULL) {
-            if (!timeout_parse(question, value))
+            if (!timeout_parse(query, value))
                 return misuse_report(verb, "--timeout is a number of seconds", "");
         } else if (argument[0] == '-') {
             return flag_refuse(verb, argument);
-        } else if (!argument_apply(question, verb, argument, given++)) {
+        } else if (!argument_apply(query, verb, argument, given++)) {
             return misuse_report(verb, " is not expected", argument);
         }
     }
@@ -164,7 +164,7 @@ static bool request_fill(struct meta_question *question, const struct verb *verb
     if (given < needed)
         return misuse_report(verb, needed == 2 ? "give ID and ADDRESS" : "give the ID of a member",
                              "");
-    rt_buf_append(&question->target, RT_BYTES("", 1));
+    rt_buf_append(&query->target, RT_BYTES("", 1));
     return true;
 }
 
@@ -181,15 +181,15 @@ static bool mistyped_verb_refuse(const char *word, int *status) {
 bool meta_command_run(const struct cli_call *call, int *status) {
     const struct verb *verb = call->argc ? verb_find(call->argv[0]) : NULL;
     if (!verb) return call->argc && mistyped_verb_refuse(call->argv[0], status);
-    struct meta_question question = {.verb = verb->name,
-                                     .method = verb->method,
-                                     .admin = "127.0.0.1:8080",
-                                     .timeout_s = TIMEOUT_S};
-    if (!request_fill(&question, verb, call))
+    struct meta_request query = {.verb = verb->name,
+                                 .method = verb->method,
+                                 .admin = "127.0.0.1:8080",
+                                 .timeout_s = TIMEOUT_S};
+    if (!request_fill(&query, verb, call))
         *status = CLI_USAGE;
     else
-        *status = verb->repeats ? meta_members_change(&question) : ask(&question);
-    rt_buf_fini(&question.target);
-    rt_buf_fini(&question.header);
+        *status = verb->repeats ? meta_members_change(&query) : ask(&query);
+    rt_buf_fini(&query.target);
+    rt_buf_fini(&query.header);
     return true;
 }

@@ -16,7 +16,7 @@ const char *meta_flag_value(const struct cli_call *call, int *at, const char *na
 extern const struct cli_command cli_command_meta_import, cli_command_meta_export;
 
 // A request to the HTTP port of a metadata server.
-struct meta_question {
+struct meta_request {
     const char *verb, *method;
     const char *admin;             // host:port, or several with commas
     struct rt_buf target, header;  // NUL-terminated
@@ -27,6 +27,6 @@ enum { META_SILENCE_MS = 4000 };  // a server that sends nothing for this long i
 
 // Repeats the request until the cluster is as asked (meta/server/node/admin_members.c). Returns the
 // exit status.
-int meta_members_change(const struct meta_question *question);
+int meta_members_change(const struct meta_request *query);
 
 #endif

@@ -16,7 +16,7 @@
 enum { STEP_SIZE = 300, REFUSED = 3 };
 
 struct change {
-    const struct meta_question *question;
+    const struct meta_request *query;
     struct rt_machine *machine;
     const char *admin;  // the server that is asked now, within question->admin
     char url[RT_HTTP_ADDRESS_SIZE];
@@ -32,7 +32,7 @@ static void server_choose(struct change *change, const char *admin) {
 
 static void server_next(struct change *change) {
     const char *comma = strchr(change->admin, ',');
-    server_choose(change, comma && comma[1] ? comma + 1 : change->question->admin);
+    server_choose(change, comma && comma[1] ? comma + 1 : change->query->admin);
 }
 
 // ANSWERS
@@ -40,7 +40,7 @@ static void server_next(struct change *change) {
 static void progress_print(struct change *change, const char *step) {
     if (strcmp(change->step, step) == 0) return;
     snprintf(change->step, sizeof(change->step), "%s", step);
-    fprintf(stderr, "geminga meta %s: %s\n", change->question->verb, change->step);
+    fprintf(stderr, "geminga meta %s: %s\n", change->query->verb, change->step);
 }
 
 // Returns the sentence of an answer, the value of "step" or "reason".
@@ -61,7 +61,7 @@ static int answer_read(struct change *change, const struct rt_http_response *res
     const bool asks_again = status == 202 || status >= 500;
     if (status == 202) progress_print(change, sentence);
     if (!asks_again && status != 200)
-        fprintf(stderr, "geminga meta %s: refused: %s\n", change->question->verb, sentence);
+        fprintf(stderr, "geminga meta %s: refused: %s\n", change->query->verb, sentence);
     rt_arena_fini(&arena);
     if (asks_again) return -1;
     printf("%s%s", body, *body && body[strlen(body) - 1] == '\n' ? "" : "\n");
@@ -69,11 +69,11 @@ static int answer_read(struct change *change, const struct rt_http_response *res
 }
 
 static int request_once(struct change *change) {
-    const struct meta_question *question = change->question;
-    const struct rt_http_client_request request = {.method = question->method,
+    const struct meta_request *query = change->query;
+    const struct rt_http_client_request request = {.method = query->method,
                                                    .url = change->url,
-                                                   .target = (const char *)question->target.data,
-                                                   .headers = (const char *)question->header.data,
+                                                   .target = (const char *)query->target.data,
+                                                   .headers = (const char *)query->header.data,
                                                    .silence_ms = META_SILENCE_MS};
     struct http_answer answer;
     char text[STEP_SIZE];
@@ -89,8 +89,8 @@ static int request_once(struct change *change) {
     return status;
 }
 
-int meta_members_change(const struct meta_question *question) {
-    struct change change = {.question = question};
+int meta_members_change(const struct meta_request *query) {
+    struct change change = {.query = query};
     struct rt_real_options options = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct rt_why why = {{0}};
     if (rt_real_open(&options, &change.machine, &why)) {
@@ -98,9 +98,9 @@ int meta_members_change(const struct meta_question *question) {
         return CLI_FAILED;
     }
     rt_real_start(change.machine);
-    server_choose(&change, question->admin);
+    server_choose(&change, query->admin);
     struct rt_loop *loop = rt_machine_loop(change.machine, 0);
-    uint64_t end_ns = rt_loop_clock(loop) + question->timeout_s * RT_NS_PER_S;
+    uint64_t end_ns = rt_loop_clock(loop) + query->timeout_s * RT_NS_PER_S;
     int status = request_once(&change);
     while (status < 0 && rt_loop_clock(loop) < end_ns) {
         cli_pause_now(change.machine, RT_RETRY_SHORT.first_ms);
@@ -109,7 +109,7 @@ int meta_members_change(const struct meta_question *question) {
     rt_real_close(change.machine);
     if (status >= 0) return status;
     fprintf(stderr, "geminga meta %s: not complete yet: repeat the command to continue\n",
-            question->verb);
+            query->verb);
     printf("{\"ok\" : false, \"state\" : \"working\"}\n");
     return CLI_FAILED;
 }

@@ -14,12 +14,12 @@ enum { SURVEY_S = 25 };  // a broker ends its survey sooner, also if other serve
 // A BROKER OF RELEASE 0.4, as during an upgrade, makes no health report. The command runs the same
 // fan-out query itself, relayed through that broker.
 
-static const char *relayed_path(const struct health_question *question, struct rt_arena *arena) {
+static const char *relayed_path(const struct health_request *request, struct rt_arena *arena) {
     struct rt_buf path = {0};
-    rt_buf_print(&path, "%s", question->path);
-    if (question->broker) {
-        rt_buf_print(&path, "%cbroker=", strchr(question->path, '?') ? '&' : '?');
-        broker_name_encode(rt_bytes_of(question->broker), &path);
+    rt_buf_print(&path, "%s", request->path);
+    if (request->broker) {
+        rt_buf_print(&path, "%cbroker=", strchr(request->path, '?') ? '&' : '?');
+        broker_name_encode(rt_bytes_of(request->broker), &path);
     }
     const char *text = rt_arena_text(arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);
@@ -28,17 +28,17 @@ static const char *relayed_path(const struct health_question *question, struct r
 
 static void queries_relay(struct admin_session *session, struct health_survey *survey) {
     struct rt_arena arena = {0};
-    struct admin_question *asked = rt_arena_zero(&arena, survey->count, sizeof(*asked));
+    struct admin_request *asked = rt_arena_zero(&arena, survey->count, sizeof(*asked));
     if (survey->pause_ms) cli_pause_now(session->machine, survey->pause_ms);
     for (size_t i = 0; i < survey->count; i++)
-        asked[i].path = relayed_path(&survey->questions[i], &arena);
+        asked[i].path = relayed_path(&survey->queries[i], &arena);
     admin_get_all(session, asked, survey->count, HEALTH_TIMEOUT_MS + 1000);
     for (size_t i = 0; i < survey->count; i++) {
         // A relay that has failed answers with 503.
-        const bool is_silent = survey->questions[i].broker && asked[i].status == 503;
-        survey->questions[i].status = is_silent ? 0 : asked[i].status;
-        survey->questions[i].is_late = !asked[i].status;
-        survey->questions[i].answer = asked[i].answer;
+        const bool is_silent = survey->queries[i].broker && asked[i].status == 503;
+        survey->queries[i].status = is_silent ? 0 : asked[i].status;
+        survey->queries[i].is_late = !asked[i].status;
+        survey->queries[i].answer = asked[i].answer;
     }
     rt_arena_fini(&arena);
 }
@@ -105,7 +105,7 @@ static const char *better_url(const struct admin_session *session, const json_t 
 // Replaces the report by that of a broker with a better view, if it answers: its address may be
 // valid only within the cluster.
 static json_t *report_improve(struct admin_session *session, json_t *report) {
-    struct admin_question second = {.url = better_url(session, report), .path = HEALTH_PATH};
+    struct admin_request second = {.url = better_url(session, report), .path = HEALTH_PATH};
     if (second.url) admin_get_all(session, &second, 1, SURVEY_S * 1000);
     if (!second.answer) return report;
     admin_session_move(session, second.url);

@@ -103,14 +103,14 @@ static void cursors_describe(json_t *group) {
 // One request for each topic gives the reasons of all its partitions.
 static void reasons_describe(struct view *view, json_t *group) {
     const json_t *cursors = json_object_get(group, "cursors"), *cursor;
-    struct admin_question *whys =
+    struct admin_request *whys =
         rt_arena_zero(&view->arena, json_array_size(cursors) + 1, sizeof(*whys));
     json_t *reasons = json_array(), *reason;
     size_t i = 0, j = 0, count = 0;
     json_array_foreach(cursors, i, cursor) {
         const char *full = rt_json_text_of(cursor, "topic");
         if (count && strcmp(whys[count - 1].name, full) == 0) continue;
-        whys[count++] = (struct admin_question){
+        whys[count++] = (struct admin_request){
             .name = full,
             .path = rt_arena_print(
                 &view->arena, "%s/why-blocked",

@@ -187,19 +187,19 @@ static json_t *partitions_of(const json_t *topic) {
 // Returns the time to live and the properties, among which are Kafka's configs.
 static json_t *settings_of(struct view *view, const char *full) {
     const char *path = view_topic_path(view, full);
-    struct admin_question questions[] = {
+    struct admin_request requests[] = {
         {.name = "ttlSeconds",
          .path = rt_arena_print(&view->arena, "%s/messageTTL?applied=true", path)},
         {.name = "properties", .path = rt_arena_print(&view->arena, "%s/properties", path)}};
     json_t *settings = json_object();
     if (full[0] != 'p') return settings;  // a non-persistent topic has neither
-    view_get_all(view, questions, 2);
+    view_get_all(view, requests, 2);
     for (size_t i = 0; i < 2; i++) {
-        const struct admin_question *question = &questions[i];
-        if (question->answer) json_object_set_new(settings, question->name, question->answer);
-        if (question->status / 100 == 2) continue;
-        json_object_set(settings, question->name, json_null());
-        view_note_unknown(view, "%s: %s", question->name, view_failure(view, question));
+        const struct admin_request *request = &requests[i];
+        if (request->answer) json_object_set_new(settings, request->name, request->answer);
+        if (request->status / 100 == 2) continue;
+        json_object_set(settings, request->name, json_null());
+        view_note_unknown(view, "%s: %s", request->name, view_failure(view, request));
     }
     return settings;
 }

@@ -60,7 +60,7 @@ static json_t *group_add(struct view *view, json_t *groups, enum group_kind kind
     return group;
 }
 
-static void kafka_groups_add(struct view *view, json_t *groups, const struct admin_question *list) {
+static void kafka_groups_add(struct view *view, json_t *groups, const struct admin_request *list) {
     const json_t *rows = json_object_get(list->answer, "groups");
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
@@ -74,7 +74,7 @@ static void kafka_groups_add(struct view *view, json_t *groups, const struct adm
 
 // Adds the queues with the counts from their listener. A queue's subscription counts batches, and
 // its only consumer is the broker's.
-static void queues_add(struct view *view, json_t *groups, const struct admin_question *list) {
+static void queues_add(struct view *view, json_t *groups, const struct admin_request *list) {
     for (size_t i = 0; i < json_array_size(list->answer); i++) {
         const json_t *row = json_array_get(list->answer, i);
         json_t *group =
@@ -96,18 +96,18 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_que
 }
 
 static void listeners_query(struct view *view, const struct survey *survey, json_t *groups) {
-    struct admin_question *lists =
+    struct admin_request *lists =
         rt_arena_zero(&view->arena, 2 * json_object_size(survey->spaces) + 1, sizeof(*lists));
     const char *space;
     const json_t *unused;
     size_t count = 0;
     json_object_foreach(survey->spaces, space, unused) {
         if (is_wanted(view, GROUP_KAFKA) || is_wanted(view, GROUP_KAFKA_SHARE))
-            lists[count++] = (struct admin_question){
+            lists[count++] = (struct admin_request){
                 .name = space, .path = view_listener_path(view, "kafka", space, "group-list")};
         if (is_wanted(view, GROUP_QUEUE) &&
             (!survey->topic || strstr(survey->topic, "/" BROKER_QUEUE_NAME_PREFIX)))
-            lists[count++] = (struct admin_question){
+            lists[count++] = (struct admin_request){
                 .name = space, .path = view_listener_path(view, "amqp", space, "queues")};
     }
     view_get_all(view, lists, count);

@@ -42,29 +42,29 @@ static json_t *namespaces_fetch(struct view *view) {
                         "only a superuser may see all namespaces; name one with --namespace");
     if (!tenants) return NULL;
     const size_t count = json_array_size(tenants);
-    struct admin_question *questions = rt_arena_zero(&view->arena, count + 1, sizeof(*questions));
+    struct admin_request *requests = rt_arena_zero(&view->arena, count + 1, sizeof(*requests));
     json_t *spaces = json_array();
     for (size_t i = 0; i < count; i++) {
         const char *tenant = json_string_value(json_array_get(tenants, i));
-        questions[i].name = tenant ? tenant : "";
-        questions[i].path = rt_arena_print(&view->arena, "v2/namespaces/%s",
-                                           users_encode(&view->arena, questions[i].name));
+        requests[i].name = tenant ? tenant : "";
+        requests[i].path = rt_arena_print(&view->arena, "v2/namespaces/%s",
+                                          users_encode(&view->arena, requests[i].name));
     }
-    view_get_all(view, questions, count);
+    view_get_all(view, requests, count);
     for (size_t i = 0; i < count; i++) {
-        if (json_array_extend(spaces, questions[i].answer))
-            view_note_unknown(view, "the namespaces of tenant %s: %s", questions[i].name,
-                              view_failure(view, &questions[i]));
-        json_decref(questions[i].answer);
+        if (json_array_extend(spaces, requests[i].answer))
+            view_note_unknown(view, "the namespaces of tenant %s: %s", requests[i].name,
+                              view_failure(view, &requests[i]));
+        json_decref(requests[i].answer);
     }
     json_decref(tenants);
     return spaces;
 }
 
 // The lists of partitioned topics come first, so that each partition can be assigned to its topic.
-static void lists_prepare(struct view *view, const char *space, struct admin_question *lists) {
+static void lists_prepare(struct view *view, const char *space, struct admin_request *lists) {
     for (size_t i = 0; i < LISTS; i++)
-        lists[i] = (struct admin_question){
+        lists[i] = (struct admin_request){
             .name = space,
             .path = rt_arena_print(&view->arena, "v2/%spersistent/%s%s?includeSystemTopic=%s",
                                    i == 1 ? "non-" : "", view_space_path(view, space),
@@ -73,7 +73,7 @@ static void lists_prepare(struct view *view, const char *space, struct admin_que
 }
 
 static void lists_merge(struct view *view, struct survey *survey,
-                        const struct admin_question *lists) {
+                        const struct admin_request *lists) {
     for (size_t i = 0; i < LISTS; i++) {
         if (json_is_array(lists[i].answer)) continue;
         view_note_unknown(view, "the topics of namespace %s: %s", lists[i].name,
@@ -97,7 +97,7 @@ bool survey_list(struct view *view, struct survey *survey) {
     json_t *spaces = survey->space ? json_pack("[o]", rt_json_text(rt_bytes_of(survey->space)))
                                    : namespaces_fetch(view);
     const size_t count = LISTS * json_array_size(spaces);
-    struct admin_question *lists = rt_arena_zero(&view->arena, count + 1, sizeof(*lists));
+    struct admin_request *lists = rt_arena_zero(&view->arena, count + 1, sizeof(*lists));
     for (size_t i = 0; i < count; i += LISTS) {
         const char *space = json_string_value(json_array_get(spaces, i / LISTS));
         lists_prepare(view, space ? space : "", &lists[i]);
@@ -147,17 +147,17 @@ static const char *page_merge(struct view *view, struct survey *survey, const js
 static void brokers_query(struct view *view, struct survey *survey, const json_t *brokers,
                           json_t *failures) {
     size_t count = json_array_size(brokers);
-    struct admin_question *pages = rt_arena_zero(&view->arena, count + 1, sizeof(*pages));
+    struct admin_request *pages = rt_arena_zero(&view->arena, count + 1, sizeof(*pages));
     for (size_t i = 0; i < count; i++) {
         const char *id = json_string_value(json_array_get(brokers, i));
         pages[i] =
-            (struct admin_question){.name = id ? id : "", .path = page_path(view, survey, id, "")};
+            (struct admin_request){.name = id ? id : "", .path = page_path(view, survey, id, "")};
     }
     while (count) {
         size_t left = 0;
         view_get_all(view, pages, count);
         for (size_t i = 0; i < count; i++) {
-            const struct admin_question page = pages[i];
+            const struct admin_request page = pages[i];
             const bool is_usable = json_is_true(json_object_get(page.answer, "hasDetails"));
             const char *after = is_usable ? page_merge(view, survey, page.answer) : NULL;
             if (!is_usable)
@@ -166,7 +166,7 @@ static void brokers_query(struct view *view, struct survey *survey, const json_t
                                                    page.answer ? "it is older than this program"
                                                                : view_failure(view, &page)));
             if (after)
-                pages[left++] = (struct admin_question){
+                pages[left++] = (struct admin_request){
                     .name = page.name, .path = page_path(view, survey, page.name, after)};
             json_decref(page.answer);
         }
@@ -195,10 +195,10 @@ static const char *text_at(const json_t *texts, size_t index) {
 static void partitions_load(struct view *view, const json_t *missing) {
     const uint64_t until_ms = view_now_ms(view) + LOADING_MS;
     for (size_t at = 0; at < json_array_size(missing) && view_now_ms(view) < until_ms;) {
-        struct admin_question loads[LOADS_AT_ONCE];
+        struct admin_request loads[LOADS_AT_ONCE];
         size_t count = 0;
         for (; count < LOADS_AT_ONCE && at < json_array_size(missing); at++)
-            loads[count++] = (struct admin_question){
+            loads[count++] = (struct admin_request){
                 .path = rt_arena_print(&view->arena, "%s/stats",
                                        view_topic_path(view, text_at(missing, at)))};
         view_get_all(view, loads, count);
@@ -209,7 +209,7 @@ static void partitions_load(struct view *view, const json_t *missing) {
 // Sets the partition counts. Each loaded partition reports its topic's count; for a topic without a
 // used partition it is requested.
 static void counts_set(struct view *view, struct survey *survey) {
-    struct admin_question *unused =
+    struct admin_request *unused =
         rt_arena_zero(&view->arena, json_object_size(survey->topics) + 1, sizeof(*unused));
     size_t count = 0;
     const char *full, *part;
@@ -226,7 +226,7 @@ static void counts_set(struct view *view, struct survey *survey) {
         }
         json_object_set(topic, "partitions", stated);
         if (json_is_null(stated) && survey_topic_is_known(topic))
-            unused[count++] = (struct admin_question){
+            unused[count++] = (struct admin_request){
                 .name = full,
                 .path = rt_arena_print(&view->arena, "%s/partitions", view_topic_path(view, full))};
     }

@@ -14,7 +14,7 @@
 
 #define DEFAULT_SPACE "public/default"
 
-enum { QUESTIONS_AT_ONCE = 32, TIMEOUT_S = 10 };
+enum { REQUESTS_AT_ONCE = 32, TIMEOUT_S = 10 };
 
 // RUNNING
 
@@ -157,18 +157,18 @@ bool view_pattern_open(struct view *view, struct rt_pattern **pattern) {
 
 // REQUESTS
 
-void view_get_all(struct view *view, struct admin_question *questions, size_t count) {
+void view_get_all(struct view *view, struct admin_request *requests, size_t count) {
     const uint64_t limit_s = view->flags.access.timeout_s;
-    for (size_t at = 0; at < count; at += QUESTIONS_AT_ONCE)
-        admin_get_all(&view->session, questions + at,
-                      count - at < QUESTIONS_AT_ONCE ? count - at : QUESTIONS_AT_ONCE,
+    for (size_t at = 0; at < count; at += REQUESTS_AT_ONCE)
+        admin_get_all(&view->session, requests + at,
+                      count - at < REQUESTS_AT_ONCE ? count - at : REQUESTS_AT_ONCE,
                       1000 * (limit_s < TIMEOUT_S ? limit_s : TIMEOUT_S));
 }
 
-const char *view_failure(struct view *view, const struct admin_question *question) {
-    if (!question->status) return "no answer";
-    if (question->status == 401 || question->status == 403) return "no permission";
-    return rt_arena_print(&view->arena, "HTTP status %d", question->status);
+const char *view_failure(struct view *view, const struct admin_request *request) {
+    if (!request->status) return "no answer";
+    if (request->status == 401 || request->status == 403) return "no permission";
+    return rt_arena_print(&view->arena, "HTTP status %d", request->status);
 }
 
 json_t *view_ask(struct view *view, const char *method, const char *path, json_t *body) {

@@ -69,8 +69,8 @@ bool view_pattern_open(struct view *view, struct rt_pattern **pattern);
 
 // Sends the requests a few at a time, with a timeout that lets a hung broker delay a list only
 // briefly.
-void view_get_all(struct view *view, struct admin_question *questions, size_t count);
-const char *view_failure(struct view *view, const struct admin_question *question);
+void view_get_all(struct view *view, struct admin_request *requests, size_t count);
+const char *view_failure(struct view *view, const struct admin_request *request);
 // Takes ownership of `body`, which may be NULL. Returns the answer, or NULL after printing an
 // error.
 json_t *view_ask(struct view *view, const char *method, const char *path, json_t *body);

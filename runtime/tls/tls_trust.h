@@ -1,5 +1,5 @@
 // What servers that trust each other by certificates need beside tls.h and stream.h: a check of a
-// client's files at the start, and questions about the verified certificate of a peer.
+// client's files at the start, and requests about the verified certificate of a peer.
 #ifndef GEMINGA_RUNTIME_TLS_TLS_TRUST_H
 #define GEMINGA_RUNTIME_TLS_TLS_TRUST_H
 

@@ -49,7 +49,7 @@ static void grants_check(struct rt_bytes bytes) {
     json_decref(space);
 }
 
-static void questions_ask(const struct broker_rules *rules) {
+static void requests_ask(const struct broker_rules *rules) {
     const struct broker_subject subject = {.role = RT_BYTES_LITERAL("app"), .own = rules};
     struct broker_name topic;
     rt_err err = broker_name_parse(RT_BYTES_LITERAL("persistent://t/n/__half.g.a-DLQ"), &topic);
@@ -59,7 +59,7 @@ static void questions_ask(const struct broker_rules *rules) {
             .action = BROKER_CONSUME,
             .topic = i % 2 ? &topic : NULL,
             .accepts_any_topic = true,
-            .question = {.resource = i / 2, .operation = BROKER_OP_READ, .name = topic.local}};
+            .access_query = {.resource = i / 2, .operation = BROKER_OP_READ, .name = topic.local}};
         const struct broker_ruling ruling = broker_rules_ask(&subject, &request);
         assert(ruling.rule || ruling.verdict == BROKER_RULES_SILENT ||
                ruling.verdict == BROKER_RULES_OMIT);
@@ -76,7 +76,7 @@ static void rules_check(struct rt_bytes bytes) {
     struct rt_why why;
     if (!rt_json_parse_content(bytes, &value, &why) &&
         !broker_rules_parse(principal, value, &arena, &rules, &why)) {
-        questions_ask(rules);
+        requests_ask(rules);
         for (const struct broker_rule_list *list = rules->of; list < rules->of + BROKER_RULE_KINDS;
              list++) {
             for (const struct broker_rule *rule = list->items;

@@ -537,7 +537,7 @@ static void first_begin(void) {
     ask_about(TXN_BEGIN, 0);
 }
 
-// Each question about an unknown transaction adds a record to the log.
+// Each request about an unknown transaction adds a record to the log.
 static void first_commit_late(void) {
     ask_about(TXN_JOIN, 0);
     for (unsigned i = 0; i < MORE_THAN_ONE_READ; i++) ask_about(TXN_JOIN, UNKNOWN_SEQUENCE);

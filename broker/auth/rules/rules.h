@@ -17,7 +17,7 @@
 #ifndef GEMINGA_BROKER_AUTH_RULES_RULES_H
 #define GEMINGA_BROKER_AUTH_RULES_RULES_H
 
-#include "broker/auth/rules/question.h"
+#include "broker/auth/rules/request.h"
 #include "broker/types/roles.h"
 #include "runtime/json/json.h"
 
@@ -109,9 +109,9 @@ bool broker_rules_remove(json_t *value, const struct broker_rule *rule);
 void broker_rule_print(const char *principal, const struct broker_rule *rule, struct rt_buf *out);
 
 // Finds an ACL that allows to use a group or a transactional id that it names, other than by "*".
-// `question` names the one to look for; NULL: any.
+// `request` names the one to look for; NULL: any.
 const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
-                                             const struct broker_question *question);
+                                             const struct broker_request *request);
 
 const char *broker_rule_kind_name(enum broker_rule_kind kind);  // as in the JSON form
 // Kafka's spelling: "TransactionalId", "DescribeConfigs". The search ignores case, '-' and '_', and

@@ -4,7 +4,7 @@
 #include "runtime/log.h"
 #include "runtime/text/hex.h"
 
-enum { DIGITS = 3, QUESTION_BUCKETS_MAX = 128, ANSWER_BYTES_GOAL = 128 << 10 };
+enum { DIGITS = 3, REQUEST_BUCKETS_MAX = 128, ANSWER_BYTES_GOAL = 128 << 10 };
 enum { INTERVAL_MS = 500, REFUSED_INTERVAL_MS = 10000, FAILURES_PER_WARNING = 60 };
 
 static const struct bucket *bucket_of(const struct tables_copy *copy, unsigned number) {
@@ -31,18 +31,18 @@ static void bucket_write(struct rt_writer *w, unsigned number, const struct buck
     rt_buf_fini(&record);
 }
 
-rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_bytes question,
+rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_bytes request,
                                 struct rt_buf *answer) {
     const struct tables_copy *copy = tables_own_loop(tables)->copy;
     struct rt_writer w = rt_writer_into(answer);
     if (!copy) return RT_EUNREACHABLE;
-    for (unsigned number = 0; !question.size && number < BUCKETS_OF_USERS; number++)
+    for (unsigned number = 0; !request.size && number < BUCKETS_OF_USERS; number++)
         rt_write_be64(&w, digest_of(bucket_of(copy, number)));
-    for (; question.size && answer->size < ANSWER_BYTES_GOAL;
-         question = rt_bytes_skip(question, DIGITS)) {
+    for (; request.size && answer->size < ANSWER_BYTES_GOAL;
+         request = rt_bytes_skip(request, DIGITS)) {
         uint64_t number = 0;
-        if (question.size < DIGITS ||
-            !rt_hex_read_lower((const char *)question.data, DIGITS, &number) ||
+        if (request.size < DIGITS ||
+            !rt_hex_read_lower((const char *)request.data, DIGITS, &number) ||
             number >= BUCKETS_OF_USERS)
             return RT_EINVAL;
         bucket_write(&w, (unsigned)number, bucket_of(copy, (unsigned)number));
@@ -54,12 +54,12 @@ rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_by
 
 static void query_send(struct rt_timer *timer) {
     struct broker_user_mirror *self = rt_container_of(timer, struct broker_user_mirror, timer);
-    char question[DIGITS * QUESTION_BUCKETS_MAX + 1] = "";
+    char request[DIGITS * REQUEST_BUCKETS_MAX + 1] = "";
     if (self->wanted.size)
-        memcpy(question, self->wanted.data,
-               self->wanted.size < sizeof(question) ? self->wanted.size : sizeof(question) - 1);
+        memcpy(request, self->wanted.data,
+               self->wanted.size < sizeof(request) ? self->wanted.size : sizeof(request) - 1);
     self->is_asking = true;
-    self->ask(self, question);
+    self->ask(self, request);
 }
 
 static rt_err digests_compare(struct broker_user_mirror *self, struct rt_bytes answer) {

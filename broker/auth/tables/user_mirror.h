@@ -1,7 +1,7 @@
 // The table of users in a server without a metadata session, which copies it from a broker.
 //
-// QUESTION  the numbers of buckets, as three hexadecimal digits each
-// ANSWER    to an empty question the digests of all buckets; 0: it is empty. Otherwise the first of
+// REQUEST  the numbers of buckets, as three hexadecimal digits each
+// ANSWER    to an empty request the digests of all buckets; 0: it is empty. Otherwise the first of
 //           the named buckets that fit: number (2 bytes), digest (8), size (varint) and record.
 //
 // While the brokers give no answer, the last state holds.
@@ -18,19 +18,19 @@
 
 // Appends a broker's response. Fails with RT_EINVAL if the request is malformed, and with
 // RT_EUNREACHABLE if the broker does not know the users.
-rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_bytes question,
+rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_bytes request,
                                 struct rt_buf *answer);
 
 // The caller zeroes it and sets the two functions.
 struct broker_user_mirror {
     // Sends the request. broker_user_mirror_answer must then be called once, in a later turn.
-    void (*ask)(struct broker_user_mirror *mirror, const char *question);
+    void (*ask)(struct broker_user_mirror *mirror, const char *request);
     void (*cancel)(struct broker_user_mirror *mirror);  // makes the answer come soon, or at once
 
     struct broker_tables *tables;  // private from here; NULL: it does not run
     struct rt_timer timer;
     struct rt_task published, *stopped;
-    struct rt_buf wanted;  // the buckets that differ, in the form of a question
+    struct rt_buf wanted;  // the buckets that differ, in the form of a request
     unsigned failures;
     bool is_asking;
 };

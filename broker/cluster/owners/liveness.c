@@ -13,9 +13,9 @@ enum {
     RETURN_MS = 200,         // time to create a deleted registration again
     SLOW_MS = 1000,          // the same for Pulsar's broker that registers without a session
     FRESH_MS = 250,          // a connection proves for so long that the broker runs
-    DOUBT_MS = 10000,        // time without questions after one that had no clear answer
-    KEPT_MS = 600000,  // an entry is kept for so long after the last question; sessions are shorter
-    CHECK_MS = 2000,   // time between the tests of a broker without questions
+    DOUBT_MS = 10000,        // time without requests after one that had no clear answer
+    KEPT_MS = 600000,  // an entry is kept for so long after the last request; sessions are shorter
+    CHECK_MS = 2000,   // time between the tests of a broker without requests
     REFUSALS = 2,
 };
 
@@ -213,7 +213,7 @@ static void probe_start(struct broker_life *life) {
     dial(life);
 }
 
-// QUESTIONS
+// REQUESTS
 
 void broker_liveness_open(struct broker_liveness *liveness, struct rt_loop *loop,
                           struct ledger_access *access) {

@@ -10,7 +10,7 @@
 // shifted between bundles since the last report, and a new leader may lack that report.
 enum { REPORT_MS = 1000, EAGER_MS = 15000 };
 
-// QUESTIONS
+// REQUESTS
 
 static void ask_done(struct rt_task *task) {
     struct broker_ask *ask = rt_container_of(task, struct broker_ask, task);

@@ -13,9 +13,9 @@
 //   LEAVING   ownership was given up or lost. Topics are closed, then the record is deleted.
 //             If the bundle moves to a given broker, the state lasts until the move ends.
 //
-// Questions that arrive in the state LEAVING are asked again when it ends.
+// Requests that arrive in the state LEAVING are asked again when it ends.
 //
-// Loop: the one given. Questions may come from any loop of the machine and are answered there.
+// Loop: the one given. Requests may come from any loop of the machine and are answered there.
 #ifndef GEMINGA_BROKER_CLUSTER_OWNERS_OWNERS_H
 #define GEMINGA_BROKER_CLUSTER_OWNERS_OWNERS_H
 
@@ -153,7 +153,7 @@ struct broker_ask {
     struct broker_owners *owners;  // private from here
     struct rt_loop *loop;
     struct broker_bundle_ranges_wait wait;
-    struct rt_list link, open;  // link in its bundle's list; link in the list of open questions
+    struct rt_list link, open;  // link in its bundle's list; link in the list of open requests
     struct rt_task task;
     rt_err err;
 };

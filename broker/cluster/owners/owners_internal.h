@@ -31,7 +31,7 @@ struct owned {
     bool is_unwanted;          // give it up as soon as it is held
     bool is_divided;           // it was split, and new bundles replace it
     bool is_over;              // removed from the table, being closed
-    struct rt_timer timeout;   // with an ownership table: until waiting questions fail
+    struct rt_timer timeout;   // with an ownership table: until waiting requests fail
     struct rt_timer moving;    // armed while it is free for a given broker to take
     // With an ownership table: version of the row that assigns it, which is on its way.
     int64_t asked_version;
@@ -92,7 +92,7 @@ void owners_ask_again(struct broker_ask *ask);
 void owners_ask_locate(struct broker_ask *ask, const json_t *record);
 void owners_ask_end(struct broker_ask *ask, rt_err err);
 void owners_ask_refer(struct broker_ask *ask);  // to another broker, since this one is aside
-void owners_asks_cancel(struct broker_owners *owners);  // all open questions
+void owners_asks_cancel(struct broker_owners *owners);  // all open requests
 void owners_registration_print(struct broker_owners *owners, struct rt_buf *record);
 void owners_report_later(struct broker_owners *owners);
 void owners_child_closed(struct broker_owners *owners);
@@ -118,13 +118,13 @@ void owned_reply(struct owned *owned, enum broker_owner owner, const json_t *rec
                  bool is_assigned);
 void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *record,
                   bool is_assigned);
-void owned_refuse(struct owned *owned, rt_err err);  // the questions; the bundle stays
+void owned_refuse(struct owned *owned, rt_err err);  // the requests; the bundle stays
 void owned_fail(struct owned *owned, rt_err err);
-void owned_refer(struct owned *owned);  // the questions; removes a bundle that is only looked up
+void owned_refer(struct owned *owned);  // the requests; removes a bundle that is only looked up
 void owned_fail_unplaced(struct owned *owned);    // isolation policies leave no broker for it
-bool owned_is_wanted(const struct owned *owned);  // a question does more than look
+bool owned_is_wanted(const struct owned *owned);  // a request does more than look
 bool owned_is_assigned_here(const struct owned *owned);  // this broker was told to take it
-void owned_finish(struct owned *owned);     // removes the bundle and repeats waiting questions
+void owned_finish(struct owned *owned);     // removes the bundle and repeats waiting requests
 void owned_mark_held(struct owned *owned);  // this broker has it now
 struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
                         const struct broker_range *range);  // NULL: the name is too long
@@ -145,10 +145,10 @@ void owned_end(struct owned *owned);  // frees a bundle that was closed while it
 
 // The steps that differ if the owners are in an ownership table. units.c implements them.
 struct owned_ways {
-    void (*decide)(struct owned *owned);   // answers questions if that is possible now
+    void (*decide)(struct owned *owned);   // answers requests if that is possible now
     void (*evicted)(struct owned *owned);  // its topics are closed
     void (*release)(struct owned *owned, const char *to);  // `to`: NULL: any broker
-    void (*timeout)(struct rt_timer *timer);               // questions have waited too long
+    void (*timeout)(struct rt_timer *timer);               // requests have waited too long
     // Called when the namespace's bundles have changed, or it has none any more.
     void (*rebound)(struct owned *owned, bool has_bundles);
     // Whether this broker serves the topics of the leader, and which broker does.

@@ -19,14 +19,14 @@ static struct rt_bytes query_bytes(struct admin_call *call, const char *name) {
     return rt_bytes_of(text ? text : "");
 }
 
-// THE QUESTION: parsing the request. Each function returns false after refusing the call.
+// THE REQUEST: parsing the request. Each function returns false after refusing the call.
 
 // Returns the action that a grant must allow if no rule decides, as the listeners request it.
-static enum broker_action grant_action_of(const struct broker_question *question) {
-    const enum broker_operation operation = question->operation;
-    if (question->resource == BROKER_ON_GROUP) return BROKER_CONSUME;
-    if (question->resource == BROKER_ON_TRANSACTIONAL_ID) return BROKER_PRODUCE;
-    if (question->resource == BROKER_ON_QUEUE && operation == BROKER_OP_WRITE)
+static enum broker_action grant_action_of(const struct broker_request *access_query) {
+    const enum broker_operation operation = access_query->operation;
+    if (access_query->resource == BROKER_ON_GROUP) return BROKER_CONSUME;
+    if (access_query->resource == BROKER_ON_TRANSACTIONAL_ID) return BROKER_PRODUCE;
+    if (access_query->resource == BROKER_ON_QUEUE && operation == BROKER_OP_WRITE)
         return BROKER_CONSUME;  // a binding
     switch ((int)operation) {
     case BROKER_OP_WRITE:
@@ -41,15 +41,15 @@ static enum broker_action grant_action_of(const struct broker_question *question
     }
 }
 
-static bool operation_fits(const struct broker_question *question) {
-    const enum broker_operation operation = question->operation;
-    if (question->resource <= BROKER_ON_USER)
+static bool operation_fits(const struct broker_request *access_query) {
+    const enum broker_operation operation = access_query->operation;
+    if (access_query->resource <= BROKER_ON_USER)
         return operation > BROKER_OP_ALL && operation < BROKER_OP_CONNECT;
-    if (question->resource == BROKER_ON_VHOST) return operation == BROKER_OP_CONNECT;
+    if (access_query->resource == BROKER_ON_VHOST) return operation == BROKER_OP_CONNECT;
     if (operation == BROKER_OP_READ || operation == BROKER_OP_WRITE) return true;
-    if (question->resource == BROKER_ON_MQTT)
+    if (access_query->resource == BROKER_ON_MQTT)
         return operation == BROKER_OP_CONNECT || operation == BROKER_OP_SUBSCRIBE;
-    return operation == BROKER_OP_CONFIGURE && question->resource != BROKER_ON_ROUTING_KEY;
+    return operation == BROKER_OP_CONFIGURE && access_query->resource != BROKER_ON_ROUTING_KEY;
 }
 
 static bool action_read(struct admin_call *call, struct broker_access_request *access_request) {
@@ -59,10 +59,11 @@ static bool action_read(struct admin_call *call, struct broker_access_request *a
     for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
         if (rt_bytes_equal(word, rt_bytes_of(synonyms[i][0]))) word = rt_bytes_of(synonyms[i][1]);
     }
-    access_request->question.operation = broker_operation_named(word);
-    access_request->action = grant_action_of(&access_request->question);
-    if (operation_fits(&access_request->question) ||
-        (!access_request->question.resource && rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
+    access_request->access_query.operation = broker_operation_named(word);
+    access_request->action = grant_action_of(&access_request->access_query);
+    if (operation_fits(&access_request->access_query) ||
+        (!access_request->access_query.resource &&
+         rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
         return true;
     admin_refuse(call, 400,
                  "The action does not fit the resource. A topic or namespace takes produce, "
@@ -77,11 +78,11 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
     const char *domain = admin_query(call, "domain");
     const char *full = rt_arena_print(call->arena, "%s://%s/%s/%s", domain ? domain : "persistent",
                                       admin_param(call, "tenant"), admin_param(call, "namespace"),
-                                      (const char *)access_request->question.name.data);
+                                      (const char *)access_request->access_query.name.data);
     access_request->topic = &self->topic;
     access_request->subscription = query_bytes(call, "subscription");
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) &&
-        rt_bytes_equal(self->topic.local, access_request->question.name))
+        rt_bytes_equal(self->topic.local, access_request->access_query.name))
         return true;
     admin_refuse(call, 400, "The name is not that of a topic within the namespace");
     return false;
@@ -93,19 +94,20 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
 static void amqp_complete(struct decision_call *self,
                           struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
-    struct broker_question *question = &access_request->question;
+    struct broker_request *access_query = &access_request->access_query;
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
-    if (question->resource == BROKER_ON_ROUTING_KEY && !question->client.size)
-        question->client = rt_bytes_of(strcmp(tenant, "public") != 0
-                                           ? rt_arena_print(call->arena, "%s/%s", tenant, space)
-                                       : strcmp(space, "default") != 0 ? space
-                                                                       : "/");
-    if (question->resource != BROKER_ON_QUEUE || question->operation != BROKER_OP_READ) return;
+    if (access_query->resource == BROKER_ON_ROUTING_KEY && !access_query->client.size)
+        access_query->client = rt_bytes_of(strcmp(tenant, "public") != 0
+                                               ? rt_arena_print(call->arena, "%s/%s", tenant, space)
+                                           : strcmp(space, "default") != 0 ? space
+                                                                           : "/");
+    if (access_query->resource != BROKER_ON_QUEUE || access_query->operation != BROKER_OP_READ)
+        return;
     const char *full =
         rt_arena_print(call->arena, "persistent://%s/%s/" BROKER_QUEUE_NAME_PREFIX "%s", tenant,
-                       space, (const char *)question->name.data);
+                       space, (const char *)access_query->name.data);
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) && self->topic.partition < 0 &&
-        !memchr(question->name.data, '/', question->name.size))
+        !memchr(access_query->name.data, '/', access_query->name.size))
         access_request->topic = &self->topic;
 }
 
@@ -120,13 +122,14 @@ static bool access_query_read(struct decision_call *self,
                      "vhost, queue, exchange, routing-key and mqtt");
         return false;
     }
-    access_request->question = (struct broker_question){
+    access_request->access_query = (struct broker_request){
         .resource = resource == BROKER_ON_TOPIC ? BROKER_ON_DEFAULT : resource,
         .name = query_bytes(call, "name"),
         .key = query_bytes(call, "key"),
         .client = query_bytes(call, "client")};
     access_request->accepts_any_topic = resource > BROKER_ON_TOPIC && resource <= BROKER_ON_USER;
-    if (resource == BROKER_ON_GROUP) access_request->subscription = access_request->question.name;
+    if (resource == BROKER_ON_GROUP)
+        access_request->subscription = access_request->access_query.name;
     if (!action_read(call, access_request)) return false;
     amqp_complete(self, access_request);
     return resource != BROKER_ON_TOPIC || topic_read(self, access_request);
@@ -173,7 +176,7 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (host && *host && !broker_host_is_known(&permit.lists.host))
         return admin_refuse(call, 400, "The host is an IP address");
     if (!access_query_read(self, &permit.access_request)) return;
-    if (permit.access_request.question.resource == BROKER_ON_MQTT &&
+    if (permit.access_request.access_query.resource == BROKER_ON_MQTT &&
         broker_operator_door_find(call->site->service, mqtt.name))
         return admin_listener_ask(call, &mqtt);
     admin_permit_ask(call, &permit, on_decided);

@@ -14,7 +14,7 @@
 // loaded count as unknown. Any other step on the metadata fails after STEP_MS.
 enum { BROKERS_MS = 15000, TOPICS_MS = 15000, STEP_MS = 10000, WORKERS = 16 };
 
-struct question {
+struct access_query {
     struct broker_peer_request request;
     struct region_survey *survey;
     const char *id;
@@ -38,9 +38,9 @@ struct region_survey {
     bool is_canceled;
 
     struct region_visit visit;
-    struct question *questions;
-    size_t question_count;
-    unsigned pending;  // questions and the visit, or workers
+    struct access_query *requests;
+    size_t request_count;
+    unsigned pending;  // requests and the visit, or workers
 
     uint64_t until_ns;
     json_t *left;       // names below POLICIES that were not looked at yet
@@ -71,8 +71,8 @@ static void query_end(struct region_survey *self, rt_err err) {
 static void timer_fire(struct rt_timer *timer) {
     struct region_survey *self = rt_container_of(timer, struct region_survey, timer);
     meta_record_cancel(&self->op);
-    for (size_t i = 0; i < self->question_count; i++) {
-        if (self->questions[i].is_open) broker_peer_request_cancel(&self->questions[i].request);
+    for (size_t i = 0; i < self->request_count; i++) {
+        if (self->requests[i].is_open) broker_peer_request_cancel(&self->requests[i].request);
     }
     for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
         if (worker->is_busy) region_stored_cancel(&worker->stored);
@@ -254,15 +254,15 @@ static void silent_broker_add(struct region_survey *self, const char *id) {
 }
 
 static void on_answer(struct broker_peer_request *request) {
-    struct question *question = rt_container_of(request, struct question, request);
-    struct region_survey *self = question->survey;
+    struct access_query *access_query = rt_container_of(request, struct access_query, request);
+    struct region_survey *self = access_query->survey;
     json_t *share = NULL;
-    question->is_open = false;
+    access_query->is_open = false;
     if (broker_peer_is_ok(request) && !rt_json_parse(request->body, &share, NULL) &&
         json_is_object(share))
         region_tally_merge(self->tally, share);
     else
-        silent_broker_add(self, question->id);
+        silent_broker_add(self, access_query->id);
     json_decref(share);
     broker_done(self);
 }
@@ -272,25 +272,26 @@ static void broker_query(struct region_survey *self, const struct broker_peer *p
     struct broker_urls urls;
     if (!peer->record || !broker_urls_read(peer->record, "", &self->arena, &urls))
         return silent_broker_add(self, peer->id);
-    struct question *question = &self->questions[self->question_count++];
-    *question = (struct question){.survey = self,
-                                  .id = rt_arena_optional_text(&self->arena, peer->id),
-                                  .is_open = true,
-                                  .request = {.done = on_answer,
-                                              .method = "GET",
-                                              .url = broker_peer_url(client, &urls),
-                                              .path = REGION_SHARE_PATH,
-                                              .client_authorization = self->request->authorization,
-                                              .client_principal = self->request->principal}};
+    struct access_query *access_query = &self->requests[self->request_count++];
+    *access_query =
+        (struct access_query){.survey = self,
+                              .id = rt_arena_optional_text(&self->arena, peer->id),
+                              .is_open = true,
+                              .request = {.done = on_answer,
+                                          .method = "GET",
+                                          .url = broker_peer_url(client, &urls),
+                                          .path = REGION_SHARE_PATH,
+                                          .client_authorization = self->request->authorization,
+                                          .client_principal = self->request->principal}};
     self->pending++;
-    broker_peer_request_send(&question->request, client, self->context->loop, &self->arena);
+    broker_peer_request_send(&access_query->request, client, self->context->loop, &self->arena);
 }
 
 static void brokers_query(struct region_survey *self) {
     const struct broker_admin_site *site = self->request->site;
     const struct broker_peer *peers =
         site->owners ? broker_owners_peers(site->owners)->items : NULL;
-    self->questions = rt_arena_zero(&self->arena, HASH_COUNT(peers) + 1, sizeof(*self->questions));
+    self->requests = rt_arena_zero(&self->arena, HASH_COUNT(peers) + 1, sizeof(*self->requests));
     self->pending = 1;
     for (const struct broker_peer *peer = peers; peer; peer = peer->hh.next) {
         if (!broker_peer_is_self(peer) && !peer->is_former) broker_query(self, peer);

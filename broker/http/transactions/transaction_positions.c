@@ -2,9 +2,9 @@
 
 #include <inttypes.h>
 
-enum { QUESTIONS_MAX = 100 };
+enum { REQUESTS_MAX = 100 };
 
-struct txn_position_question {
+struct txn_position_request {
     json_t *into;
     const char *path;
 };
@@ -17,7 +17,7 @@ static void on_answer(struct admin_forward *forward) {
     struct txn_positions *self = rt_container_of(forward, struct txn_positions, forward);
     json_t *answer = NULL;
     if (admin_forward_is_ok(forward) && !rt_json_parse(forward->peer.body, &answer, NULL))
-        json_object_update(self->questions[self->at].into, answer);
+        json_object_update(self->requests[self->at].into, answer);
     else if (forward->peer.status != 404)
         self->count = 0;
     json_decref(answer);
@@ -32,7 +32,7 @@ static void query_next(struct txn_positions *self) {
     if (self->at >= self->count) return self->done(self);
     self->forward = (struct admin_forward){.done = on_answer};
     admin_forward(self->call, &self->forward, admin_forward_url(self->call, &own), "GET",
-                  self->questions[self->at].path);
+                  self->requests[self->at].path);
 }
 
 // `subscription` may be NULL.
@@ -40,7 +40,7 @@ static void query_add(struct txn_positions *self, const char *topic, const char 
                       const char *id, json_t *into) {
     struct broker_name name;
     struct rt_buf path = {0};
-    if (self->count == QUESTIONS_MAX || broker_name_parse(rt_bytes_of(topic), &name)) return;
+    if (self->count == REQUESTS_MAX || broker_name_parse(rt_bytes_of(topic), &name)) return;
     rt_buf_print(&path, "/admin/v3/transactions/%s/%.*s/%.*s/",
                  subscription ? "transactionInPendingAckStats" : "transactionInBufferStats",
                  (int)name.tenant.size, (const char *)name.tenant.data, (int)name.space.size,
@@ -49,8 +49,8 @@ static void query_add(struct txn_positions *self, const char *topic, const char 
     if (subscription) rt_buf_print(&path, "/");
     if (subscription) broker_name_encode(rt_bytes_of(subscription), &path);
     rt_buf_print(&path, "%s", id);
-    self->questions[self->count++] =
-        (struct txn_position_question){into, rt_arena_text(self->call->arena, rt_buf_bytes(&path))};
+    self->requests[self->count++] =
+        (struct txn_position_request){into, rt_arena_text(self->call->arena, rt_buf_bytes(&path))};
     rt_buf_fini(&path);
 }
 
@@ -59,7 +59,7 @@ void txn_positions_add(struct txn_positions *self, uint64_t most, uint64_t least
         *id = rt_arena_print(self->call->arena, "/%" PRIu64 "/%" PRIu64, most, least);
     json_t *into, *subscriptions;
     self->at = self->count = 0;
-    self->questions = rt_arena_zero(self->call->arena, QUESTIONS_MAX, sizeof(*self->questions));
+    self->requests = rt_arena_zero(self->call->arena, REQUESTS_MAX, sizeof(*self->requests));
     json_object_foreach(json_object_get(self->transaction, "producedPartitions"), topic, into)
         query_add(self, topic, NULL, id, into);
     json_object_foreach(json_object_get(self->transaction, "ackedPartitions"), topic,

@@ -12,7 +12,7 @@ struct txn_positions {
     struct admin_call *call;
     json_t *transaction;           // as in the answer to transactionMetadata; borrowed
     struct admin_forward forward;  // private from here
-    struct txn_position_question *questions;
+    struct txn_position_request *requests;
     size_t count, at;
 };
 // Adds positions to producedPartitions and ackedPartitions, as far as the brokers of these topics

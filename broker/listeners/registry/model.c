@@ -192,7 +192,7 @@ void registry_model_update(struct registry_model *model, const char *key, struct
     record_index(model, key, record, true);
 }
 
-// QUESTIONS
+// REQUESTS
 
 json_t *registry_schema_by_id(const struct registry_model *model, json_int_t id) {
     return id > 0 && id <= INT32_MAX ? json_object_get(model->records, schema_key(id).text) : NULL;

@@ -36,7 +36,7 @@ struct unfinished {
     size_t sent;
     struct rt_buf tail;
     struct rt_charge charge;  // the text that is not yet in the socket's output
-    unsigned end_questions;   // isEndOfTopic, answered behind the message
+    unsigned end_requests;    // isEndOfTopic, answered behind the message
 };
 
 struct consumer {
@@ -121,7 +121,7 @@ static void too_large_handle(struct consumer *self, const struct broker_message 
 }
 
 static void end_of_topic_reply(struct consumer *self) {
-    self->unfinished.end_questions += self->unfinished.payload.size != 0;
+    self->unfinished.end_requests += self->unfinished.payload.size != 0;
     if (self->unfinished.payload.size) return;
     bool is_at_end = broker_subscriber_is_at_end(self->subscriber);
     websocket_connection_send(&self->session.conn,
@@ -157,9 +157,9 @@ static void fragment_send(struct consumer *self, struct rt_buf *text) {
     }
     rt_buf_append(text, rt_buf_bytes(&message->tail));
     websocket_connection_send(&self->session.conn, rt_buf_bytes(text));
-    unsigned questions = message->end_questions;
+    unsigned requests = message->end_requests;
     unfinished_clear(message);
-    while (questions--) end_of_topic_reply(self);
+    while (requests--) end_of_topic_reply(self);
 }
 
 // Returns the size of the whole text.

@@ -41,7 +41,7 @@ struct scan {
     enum scan_state state;
     rt_err err;           // of the last read
     bool uses_compacted;  // as its readers do
-    bool has_answered;    // the last question
+    bool has_answered;    // the last request
     union {
         struct managed_scan log;
         struct managed_read compacted;
@@ -200,7 +200,7 @@ static void scan_read(struct scan *self) {
                                on_compacted);
 }
 
-// QUESTIONS
+// REQUESTS
 
 static struct scan *scan_next(const struct broker_topic *topic, const struct scan *previous) {
     const struct broker_offsets *offsets = broker_offsets_of(topic);

@@ -18,7 +18,7 @@ enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000 };
 // Polled because no hook runs when a producer has answered its last publish, which may be a refused
 // one.
 enum { CLOSE_POLL_MS = 100 };
-enum { QUESTION = 0, YES = 1, LATE = 2, PAYLOAD_SIZE = 9 };
+enum { REQUEST = 0, YES = 1, LATE = 2, PAYLOAD_SIZE = 9 };
 
 struct copies {
     struct broker_part part;
@@ -30,7 +30,7 @@ struct copies {
     struct rt_timer closing;  // of producers whose clusters have left the list
     uint64_t doubted_ns;      // when a sender was first missed; 0: never
     bool is_unused;
-    uint64_t question, asked_ns;  // 0: none was asked since the queue was last used
+    uint64_t request, asked_ns;   // 0: none was asked since the queue was last used
     uint64_t pause_ms;            // before the next one
     json_t *agreed;               // keys: the clusters that have said yes to it
 };
@@ -198,13 +198,13 @@ static void marker_publish(struct rt_task *task) {
 }
 
 // `to` is empty for all clusters.
-static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t question,
+static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t request,
                          struct rt_bytes to) {
     uint8_t payload[PAYLOAD_SIZE];
     struct rt_buf bytes = {0};
     struct rt_writer fields = rt_writer_over(payload, sizeof(payload));
     rt_write_u8(&fields, kind);
-    rt_write_be64(&fields, question);
+    rt_write_be64(&fields, request);
     broker_marker_entry_encode(QUEUE_MARKER, RT_BYTES(payload, sizeof(payload)), to,
                                broker_stats_now_ms(topic->topics), &bytes);
     struct writing *writing = RT_NEW(struct writing);
@@ -227,13 +227,13 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     const struct rt_bytes origin = replication_entry_origin(facts->parts.metadata);
     struct rt_reader r = rt_reader_over(facts->parts.payload);
     const uint8_t kind = rt_read_u8(&r);
-    const uint64_t question = rt_read_be64(&r);
+    const uint64_t request = rt_read_be64(&r);
     if (rt_reader_failed(&r) || !origin.size) return BROKER_PUBLISH_CONTINUE;
     if (kind == LATE && queue_of(part->topic))
-        replication_removal_withhold(queue_of(part->topic), (int64_t)question);
+        replication_removal_withhold(queue_of(part->topic), (int64_t)request);
     if (!self->is_unused) return BROKER_PUBLISH_CONTINUE;
-    if (kind == QUESTION) marker_write(part->topic, YES, question, origin);
-    if (kind == YES && question == self->question) names_add(self->agreed, origin);
+    if (kind == REQUEST) marker_write(part->topic, YES, request, origin);
+    if (kind == YES && request == self->request) names_add(self->agreed, origin);
     return BROKER_PUBLISH_CONTINUE;
 }
 
@@ -269,7 +269,7 @@ void queue_copies_set_unused(struct broker_topic *topic, bool is_unused) {
     struct copies *self = copies_of(topic);
     if (!self) return;
     self->is_unused = is_unused;
-    if (!is_unused) self->question = self->pause_ms = 0;
+    if (!is_unused) self->request = self->pause_ms = 0;
 }
 
 // Returns whether the cluster may have a copy of the queue. A refusal is no proof: one broker of a
@@ -286,7 +286,7 @@ bool queue_copies_are_unused(struct broker_topic *topic) {
     struct copies *self = copies_of(topic);
     if (!self) return true;
     const uint64_t now_ns = rt_loop_now(topic->loop);
-    const uint64_t age_ms = self->question ? (now_ns - self->asked_ns) / RT_NS_PER_MS : UINT64_MAX;
+    const uint64_t age_ms = self->request ? (now_ns - self->asked_ns) / RT_NS_PER_MS : UINT64_MAX;
     bool have_agreed = true, are_connected = true;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         struct broker_replication_view view;
@@ -297,10 +297,10 @@ bool queue_copies_are_unused(struct broker_topic *topic) {
     }
     if (have_agreed || !are_connected || age_ms < self->pause_ms) return have_agreed;
     if (self->pause_ms < REQUEST_INTERVAL_MAX_MS) self->pause_ms += ANSWER_TIMEOUT_MS;
-    self->question = rt_random_between(rt_loop_random(topic->loop), 1, INT64_MAX);
+    self->request = rt_random_between(rt_loop_random(topic->loop), 1, INT64_MAX);
     self->asked_ns = now_ns;
     json_object_clear(self->agreed);
-    marker_write(topic, QUESTION, self->question, RT_BYTES(NULL, 0));
+    marker_write(topic, REQUEST, self->request, RT_BYTES(NULL, 0));
     return false;
 }
 

@@ -9,8 +9,8 @@
 // cluster that was cut off does not know it, and learns later (positions/removals.h).
 //
 // A queue deletes itself only after all its copies have said that they are unused, too. A marker of
-// the type QUEUE_MARKER asks or answers that. Its payload is a byte (0: the question, 1: yes) and
-// the number of the question (8 bytes, big-endian). With the byte 2 it says that the removal of
+// the type QUEUE_MARKER asks or answers that. Its payload is a byte (0: the request, 1: yes) and
+// the number of the request (8 bytes, big-endian). With the byte 2 it says that the removal of
 // that time was late.
 //
 // Loop: the topic's.

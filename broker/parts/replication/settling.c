@@ -15,7 +15,7 @@ enum {
     SKEW_MAX_S = 300
 };
 
-struct question {
+struct query {
     struct replication_settling *all;
     struct replication_peer *peer;
     struct replication_web_request request;
@@ -31,7 +31,7 @@ struct replication_settling {
     struct rt_timer timeout;
     bool has_failed, is_cancelled;
     size_t count, open;
-    struct question questions[];
+    struct query requests[];
 };
 
 #define EACH_CURSOR(cursor, topic)                                            \
@@ -55,12 +55,12 @@ bool replication_has_peers(const struct broker_topic *topic) {
 // ENDING
 
 static void settling_free(struct replication_settling *self) {
-    for (size_t i = 0; i < self->count; i++) replication_peer_drop(self->questions[i].peer);
+    for (size_t i = 0; i < self->count; i++) replication_peer_drop(self->requests[i].peer);
     rt_free(self);
 }
 
-static void query_end(struct question *question, bool is_settled) {
-    struct replication_settling *self = question->all;
+static void query_end(struct query *query, bool is_settled) {
+    struct replication_settling *self = query->all;
     struct broker_topic *topic = self->topic;
     self->has_failed |= !is_settled;
     if (--self->open) return;
@@ -75,7 +75,7 @@ void replication_settling_cancel(struct replication_settling *self) {
     if (self->is_cancelled) return;
     self->has_failed = self->is_cancelled = true;
     rt_timer_cancel(&self->timeout);
-    for (struct question *at = self->questions; at < self->questions + self->count; at++) {
+    for (struct query *at = self->requests; at < self->requests + self->count; at++) {
         if (at->is_asking) replication_web_request_cancel(&at->request);
         if (rt_timer_is_armed(&at->pause)) rt_timer_after(&at->pause, 0);
     }
@@ -98,7 +98,7 @@ static bool position_read(const json_t *object, const char *name, struct proto_m
 }
 
 // Without a cursor for this cluster, the other one sends nothing.
-static bool has_sent_all(struct question *self, const json_t *stats) {
+static bool has_sent_all(struct query *self, const json_t *stats) {
     struct proto_ml_position sent;
     struct rt_buf name = {0};
     const json_t *cursors = json_object_get(stats, "cursors");
@@ -111,7 +111,7 @@ static bool has_sent_all(struct question *self, const json_t *stats) {
 }
 
 static void on_reply(struct replication_web_request *request) {
-    struct question *self = rt_container_of(request, struct question, request);
+    struct query *self = rt_container_of(request, struct query, request);
     json_t *stats = NULL;
     bool is_read = request->status == 200 &&
                    !rt_json_parse(rt_buf_bytes(&request->answer), &stats, NULL) &&
@@ -127,7 +127,7 @@ static void on_reply(struct replication_web_request *request) {
 }
 
 static void query_fire(struct rt_timer *pause) {
-    struct question *self = rt_container_of(pause, struct question, pause);
+    struct query *self = rt_container_of(pause, struct query, pause);
     const struct broker_topic *topic = self->all->topic;
     struct rt_bytes space = broker_name_namespace(&topic->name);
     struct rt_buf path = {0};
@@ -146,20 +146,20 @@ static void query_fire(struct rt_timer *pause) {
 // Returns false if the cursor's cluster is away, or has no address for HTTP.
 static bool query_add(struct replication_settling *self, const struct broker_subscription *cursor) {
     struct broker_replicator *replicator = broker_replicator_of(cursor);
-    struct question *question = &self->questions[self->count];
+    struct query *query = &self->requests[self->count];
     if (!replicator || replicator->standstill.why[0]) return false;
-    *question = (struct question){.all = self, .peer = replication_peer_hold(&replicator->user)};
-    if (!question->peer) return false;
-    rt_timer_init(&question->pause, self->topic->loop, query_fire, "broker.settling");
+    *query = (struct query){.all = self, .peer = replication_peer_hold(&replicator->user)};
+    if (!query->peer) return false;
+    rt_timer_init(&query->pause, self->topic->loop, query_fire, "broker.settling");
     self->count++;
-    return question->peer->data.web_url != NULL;
+    return query->peer->data.web_url != NULL;
 }
 
 struct replication_settling *replication_settling_start(struct broker_topic *topic,
                                                         replication_settled_fn *done) {
     if (!replication_has_peers(topic)) return NULL;
     struct replication_settling *self =
-        rt_alloc_zero(1, sizeof(*self) + HASH_COUNT(topic->cursors) * sizeof(*self->questions));
+        rt_alloc_zero(1, sizeof(*self) + HASH_COUNT(topic->cursors) * sizeof(*self->requests));
     self->topic = topic;
     self->done = done;
     EACH_CURSOR(cursor, topic) {
@@ -176,7 +176,7 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
                    : now_us > skew_us ? now_us - skew_us
                                       : 0};
     self->open = self->count;
-    for (size_t i = 0; i < self->count; i++) rt_timer_after(&self->questions[i].pause, 0);
+    for (size_t i = 0; i < self->count; i++) rt_timer_after(&self->requests[i].pause, 0);
     rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.settling");
     rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     broker_topic_hold(topic);

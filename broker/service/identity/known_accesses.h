@@ -19,7 +19,7 @@ void broker_access_remember(struct broker_known_accesses *all, struct broker_pri
                             const struct broker_access *access);
 void broker_known_accesses_fini(struct broker_known_accesses *all);  // before that of the principal
 
-// QUESTIONS of such protocols. Each asks the ACLs for an operation, and names the grant that
+// REQUESTS of such protocols. Each asks the ACLs for an operation, and names the grant that
 // permits it, too.
 
 // The grant is `consume` for Read and for a group, `produce` for Write and for a transactional id,

@@ -34,16 +34,16 @@ static struct lease_act *act_of_query(struct broker_offset_query *query) {
     return rt_container_of(query, struct lease_act, query);
 }
 
-static void offsets_query(struct lease_act *self, struct broker_offset_question question,
+static void offsets_query(struct lease_act *self, struct broker_offset_request access_query,
                           void (*done)(struct broker_offset_query *query, rt_err err)) {
-    question.reads_uncommitted = true;
-    self->query = (struct broker_offset_query){.question = question, .done = done};
+    access_query.reads_uncommitted = true;
+    self->query = (struct broker_offset_query){.access_query = access_query, .done = done};
     broker_offsets_query(self->wait.topic, &self->query);
 }
 
-static struct broker_offset_question query_behind(const struct lease_act *self, uint64_t ordinal) {
-    return (struct broker_offset_question){.subject = BROKER_OFFSET_BEHIND_POSITION,
-                                           .position = broker_position_of(spans_of(self), ordinal)};
+static struct broker_offset_request query_behind(const struct lease_act *self, uint64_t ordinal) {
+    return (struct broker_offset_request){.subject = BROKER_OFFSET_BEHIND_POSITION,
+                                          .position = broker_position_of(spans_of(self), ordinal)};
 }
 
 // THE END
@@ -280,7 +280,7 @@ static void entry_find(struct lease_act *self) {
     int64_t wanted = self->order.start.value;
     if (wanted > 0 && wanted < INT64_MAX)
         return offsets_query(
-            self, (struct broker_offset_question){BROKER_OFFSET_TO_POSITION, .value = wanted},
+            self, (struct broker_offset_request){BROKER_OFFSET_TO_POSITION, .value = wanted},
             on_entry_found);
     if (wanted > 0) self->start_ordinal = broker_ledger_list_last(spans_of(self));
     subscription_open(self);
@@ -321,12 +321,12 @@ static void start_find(struct lease_act *self) {
         return offsets_query(self, query_behind(self, broker_subscription_acks(former)->done),
                              on_inherited_start_found);
     if (start->small_max && start->value == INT64_MAX)
-        return offsets_query(self, (struct broker_offset_question){.subject = BROKER_OFFSET_START},
+        return offsets_query(self, (struct broker_offset_request){.subject = BROKER_OFFSET_START},
                              on_bounds_found);
     if (!self->order.start.is_time) return entry_find(self);
     offsets_query(
         self,
-        (struct broker_offset_question){BROKER_OFFSET_AT_TIME, .value = self->order.start.value},
+        (struct broker_offset_request){BROKER_OFFSET_AT_TIME, .value = self->order.start.value},
         on_time_found);
 }
 

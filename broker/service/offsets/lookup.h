@@ -1,11 +1,11 @@
-// Asks a topic of this broker about its offsets (broker/parts/offsets/question.h). It loads the
+// Asks a topic of this broker about its offsets (broker/parts/offsets/request.h). It loads the
 // topic and gives it offsets, but creates none. The caller has checked the permission.
 //
 // Loop: that of any service, whichever loop the topic has.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_LOOKUP_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_LOOKUP_H
 
-#include "broker/parts/offsets/question.h"
+#include "broker/parts/offsets/request.h"
 #include "broker/service/service.h"
 
 enum broker_offset_outcome {
@@ -20,7 +20,7 @@ enum broker_offset_outcome {
 };
 
 struct broker_offset_lookup {
-    struct broker_offset_question question;
+    struct broker_offset_request access_query;
     bool only_looks;  // The topic gets no offsets, since they change its retention.
     // Runs once, in a later turn; it may free the struct.
     void (*done)(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome);

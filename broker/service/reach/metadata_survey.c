@@ -11,7 +11,7 @@
 enum { TIMEOUT_MS = 3000, SERVERS_MAX = 32, ANSWER_SIZE_MAX = 128 << 10 };
 
 // One command to one server.
-struct question {
+struct request {
     struct server *server;
     const char *word;
     struct rt_conn conn;
@@ -22,7 +22,7 @@ struct question {
 struct server {
     struct metadata_survey_run *run;
     const char *address;  // "host:2181"
-    struct question srvr, hlth;
+    struct request srvr, hlth;
 };
 
 struct metadata_survey_run {
@@ -38,8 +38,8 @@ struct metadata_survey_run {
 // ANSWERS
 
 // Returns the rest of the first line that begins with `name`, or NULL.
-static const char *line_find(const struct question *question, const char *name) {
-    const char *line = (const char *)question->answer.data;
+static const char *line_find(const struct request *request, const char *name) {
+    const char *line = (const char *)request->answer.data;
     while (line && strncmp(line, name, strlen(name)) != 0) {
         line = strchr(line, '\n');
         if (line) line++;
@@ -47,20 +47,20 @@ static const char *line_find(const struct question *question, const char *name) 
     return line ? line + strlen(name) : NULL;
 }
 
-static void line_put(const struct question *question, const char *name, json_t *out,
+static void line_put(const struct request *request, const char *name, json_t *out,
                      const char *key) {
-    const char *at = line_find(question, name);
+    const char *at = line_find(request, name);
     if (at) json_object_set_new(out, key, rt_json_text(RT_BYTES(at, strcspn(at, "\r\n"))));
 }
 
-static void number_put(const struct question *question, const char *name, json_t *out,
+static void number_put(const struct request *request, const char *name, json_t *out,
                        const char *key) {
-    const char *at = line_find(question, name);
+    const char *at = line_find(request, name);
     if (at) json_object_set_new(out, key, json_integer(strtoll(at, NULL, 10)));
 }
 
 static json_t *server_json(const struct server *server) {
-    const struct question *srvr = &server->srvr, *hlth = &server->hlth;
+    const struct request *srvr = &server->srvr, *hlth = &server->hlth;
     json_t *out = json_object();
     json_object_set_new(out, "server", rt_json_text(rt_bytes_of(server->address)));
     // A server without a majority replies, but only to say that it does not serve.
@@ -106,11 +106,11 @@ static void query_end(struct metadata_survey_run *run) {
 
 // CONNECTIONS
 
-static void command_send(struct server *server, struct question *question, const char *word);
+static void command_send(struct server *server, struct request *request, const char *word);
 
 // Returns whether the server may know `hlth`, for which ZooKeeper would log a warning. A server
 // without a majority does not tell its version.
-static bool may_know_hlth(const struct question *srvr) {
+static bool may_know_hlth(const struct request *srvr) {
     const char *version = line_find(srvr, "Zookeeper version: ");
     if (!version) return srvr->answer.size > 1;
     const char *own = strstr(version, "-geminga-");
@@ -121,27 +121,27 @@ static bool may_know_hlth(const struct question *srvr) {
 }
 
 static void on_open(struct rt_conn *conn) {
-    rt_conn_send(conn, rt_bytes_of(rt_container_of(conn, struct question, conn)->word));
+    rt_conn_send(conn, rt_bytes_of(rt_container_of(conn, struct request, conn)->word));
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
-    struct rt_buf *answer = &rt_container_of(conn, struct question, conn)->answer;
+    struct rt_buf *answer = &rt_container_of(conn, struct request, conn)->answer;
     if (answer->size + frame->size > ANSWER_SIZE_MAX) return rt_conn_close(conn, RT_ETOOBIG);
     rt_buf_append(answer, rt_frame_bytes(frame, 0, frame->size));
 }
 
 static void on_closed(struct rt_conn *conn, rt_err why) {
-    struct question *question = rt_container_of(conn, struct question, conn);
-    struct server *server = question->server;
+    struct request *request = rt_container_of(conn, struct request, conn);
+    struct server *server = request->server;
     (void)why;  // a server without an answer is reported as not running
-    question->is_open = false;
-    rt_buf_append(&question->answer, RT_BYTES("", 1));
-    if (question == &server->srvr && !server->run->is_late && may_know_hlth(question))
+    request->is_open = false;
+    rt_buf_append(&request->answer, RT_BYTES("", 1));
+    if (request == &server->srvr && !server->run->is_late && may_know_hlth(request))
         return command_send(server, &server->hlth, "hlth");
     if (--server->run->left == 0) query_end(server->run);
 }
 
-static void command_send(struct server *server, struct question *question, const char *word) {
+static void command_send(struct server *server, struct request *request, const char *word) {
     static const struct rt_conn_events events = {
         .name = "srvr", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
     const struct broker_topics *topics = server->run->service->topics;
@@ -149,10 +149,10 @@ static void command_send(struct server *server, struct question *question, const
     const struct rt_stream_options streams = {.framing = RT_FRAMES_RAW,
                                               .open_timeout_ms = TIMEOUT_MS,
                                               .tls = security ? security->tls : NULL};
-    *question = (struct question){.server = server, .word = word, .is_open = true};
+    *request = (struct request){.server = server, .word = word, .is_open = true};
     const char *scheme = streams.tls ? "tls+tcp" : "tcp";
     if (strcmp(server->address, META_IN_PROCESS_SERVER) == 0) scheme = "inproc";
-    rt_conn_dial(&question->conn, topics->loop,
+    rt_conn_dial(&request->conn, topics->loop,
                  rt_arena_print(&server->run->arena, "%s://%s", scheme, server->address), &events,
                  &streams);
 }

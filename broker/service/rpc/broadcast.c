@@ -17,7 +17,7 @@ struct broker_broadcast_round {
     struct rt_arena arena;
     struct rt_bytes *brokers;  // this one is the first
     size_t count, first;       // `first` is the broker with the index 0 in the fan-out
-    struct rt_buf question, answers;
+    struct rt_buf request, answers;
     const char *handler, *why;
     bool wants_one;
 };
@@ -46,7 +46,7 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     call->handler = round->handler;
     call->broker = round->brokers[round->first + index];
     call->key = rt_bytes_of(rt_arena_print(scratch, "%u", round->service->index));
-    call->bytes = rt_buf_bytes(&round->question);
+    call->bytes = rt_buf_bytes(&round->request);
     return true;
 }
 
@@ -74,7 +74,7 @@ static void round_continue(struct broker_fan_out *fan_out) {
     if (broker_fan_out_start(round->service, fan_out)) return;
     broadcast_complete(round, round->why);
     rt_timer_cancel(&round->deadline);
-    rt_buf_fini(&round->question);
+    rt_buf_fini(&round->request);
     rt_buf_fini(&round->answers);
     rt_arena_fini(&round->arena);
     rt_free(round);
@@ -109,7 +109,7 @@ static void on_brokers(struct broker_remote_brokers *listing,
 }
 
 void broker_broadcast_start(struct broker_service *service, struct broker_broadcast *broadcast,
-                            struct rt_bytes question) {
+                            struct rt_bytes request) {
     struct broker_broadcast_round *round = RT_NEW(struct broker_broadcast_round);
     *round = (struct broker_broadcast_round){
         .broadcast = broadcast->done ? broadcast : NULL,
@@ -121,6 +121,6 @@ void broker_broadcast_start(struct broker_service *service, struct broker_broadc
     if (broadcast->done) broadcast->round = round;
     rt_timer_init(&round->deadline, service->loop, timeout_fire, "broker.canvass");
     if (broadcast->limit_ms) rt_timer_after(&round->deadline, broadcast->limit_ms * RT_NS_PER_MS);
-    rt_buf_append(&round->question, question);
+    rt_buf_append(&round->request, request);
     broker_remote_brokers_list(service, &round->listing);
 }

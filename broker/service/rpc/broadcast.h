@@ -17,9 +17,9 @@ struct broker_broadcast {
 
     struct broker_broadcast_round *round;  // private; NULL: it is not under way
 };
-// The request `question` is copied. Without `done` the struct need not stay in memory.
+// The request `request` is copied. Without `done` the struct need not stay in memory.
 void broker_broadcast_start(struct broker_service *service, struct broker_broadcast *broadcast,
-                            struct rt_bytes question);
+                            struct rt_bytes request);
 // `done` is not called. Harmless if it is not under way.
 void broker_broadcast_abandon(struct broker_broadcast *broadcast);
 

@@ -11,13 +11,13 @@ struct serving {
     struct broker_remote_request *request;
     struct service_txn_order order;
     struct broker_principal principal;
-    unsigned questions;             // that are under way
+    unsigned requests;              // that are under way
     serving_step_fn *next;          // runs after the last of them
     struct broker_refusal refusal;  // the first
     struct rt_arena arena;
 };
 
-struct question {
+struct access_query {
     struct service_txn_request txn;
     struct serving *serving;
     bool is_answered;
@@ -34,13 +34,13 @@ static void serving_end(struct serving *self) {
     rt_free(self);
 }
 
-// QUESTIONS
+// REQUESTS
 
 static void on_reply(struct service_request *request, const struct broker_refusal *refusal) {
-    struct question *question = rt_container_of(request, struct question, txn.request);
-    struct serving *self = question->serving;
-    question->is_answered = true;
-    self->order.txn = question->txn.txn;
+    struct access_query *access_query = rt_container_of(request, struct access_query, txn.request);
+    struct serving *self = access_query->serving;
+    access_query->is_answered = true;
+    self->order.txn = access_query->txn.txn;
     if (refusal && !self->refusal.why)
         self->refusal = (struct broker_refusal){
             refusal->reason, rt_arena_text(&self->arena, rt_bytes_of(refusal->why))};
@@ -49,10 +49,10 @@ static void on_reply(struct service_request *request, const struct broker_refusa
 static void on_released(struct service_request *request) {
     static const struct broker_refusal full = {BROKER_REASON_TOO_MANY_REQUESTS,
                                                "The coordinator has too many open transactions"};
-    struct question *question = rt_container_of(request, struct question, txn.request);
-    struct serving *self = question->serving;
-    if (!question->is_answered) on_reply(request, &full);
-    if (--self->questions == 0) self->next(self);
+    struct access_query *access_query = rt_container_of(request, struct access_query, txn.request);
+    struct serving *self = access_query->serving;
+    if (!access_query->is_answered) on_reply(request, &full);
+    if (--self->requests == 0) self->next(self);
 }
 
 static bool is_wanted(const struct service_txn_request *request) {
@@ -63,14 +63,14 @@ static bool is_wanted(const struct service_txn_request *request) {
 static struct service_txn_request *txn_request_new(struct serving *self,
                                                    struct service_txn_request asked,
                                                    serving_step_fn *next) {
-    struct question *question = rt_arena_alloc(&self->arena, sizeof(*question));
+    struct access_query *access_query = rt_arena_alloc(&self->arena, sizeof(*access_query));
     asked.request = (struct service_request){on_reply, on_released};
     asked.txn = self->order.txn;
     asked.is_wanted = is_wanted;
-    *question = (struct question){.txn = asked, .serving = self};
-    self->questions++;
+    *access_query = (struct access_query){.txn = asked, .serving = self};
+    self->requests++;
     self->next = next;
-    return &question->txn;
+    return &access_query->txn;
 }
 
 static void coordinator_call(struct serving *self, struct service_txn_request asked,
@@ -133,9 +133,10 @@ static void outcome_deliver(struct serving *self) {
         .low_watermark = order->low_watermark,
         .topic = self->request->topic->full,
         .subscription = is_topic ? NULL : &order->participant.subscription};
-    struct service_txn_request *question =
+    struct service_txn_request *access_query =
         txn_request_new(self, (struct service_txn_request){0}, serving_end);
-    if (service_txn_deliver(self->request->service, &self->principal, &outcome, &question->request))
+    if (service_txn_deliver(self->request->service, &self->principal, &outcome,
+                            &access_query->request))
         serving_end(self);  // a topic that cannot exist has nothing to end
 }
 

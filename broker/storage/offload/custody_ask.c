@@ -1,7 +1,7 @@
 // Compares the claim in a store with the record of the custody, and renews it.
 //
 // A round reads the claim first and the record after a sync, so the record names every claim that
-// a broker of this cluster has written. One round answers all questions about its store that were
+// a broker of this cluster has written. One round answers all requests about its store that were
 // asked before it began.
 #include <assert.h>
 #include <ctype.h>

@@ -1,9 +1,9 @@
-// Entries of a shard's log, and the questions and replies about retained messages. Whatever can be
+// Entries of a shard's log, and the requests and replies about retained messages. Whatever can be
 // read is written again without growing.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/log/entries.h"
-#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/listeners/mqtt/retained/requests.h"
 #include "tests/fuzz/fuzz.h"
 
 static void entry_check(struct rt_bytes bytes, struct rt_writer w) {
@@ -28,10 +28,10 @@ static void entry_check(struct rt_bytes bytes, struct rt_writer w) {
 
 static void call_check(struct rt_bytes bytes, struct rt_writer w) {
     struct rt_reader r = rt_reader_over(bytes);
-    const struct mqtt_retained_question question = mqtt_retained_query_read(&r);
+    const struct mqtt_retained_request request = mqtt_retained_query_read(&r);
     const struct mqtt_retained_reply reply = mqtt_retained_reply_read(&r);
     if (rt_reader_failed(&r)) return;
-    mqtt_retained_query_write(&w, &question);
+    mqtt_retained_query_write(&w, &request);
     mqtt_retained_reply_write(&w, &reply);
     assert(w.written + reply.size <= bytes.size);
 }

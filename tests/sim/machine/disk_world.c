@@ -130,7 +130,7 @@ rt_err disk_read(struct disk_world *world, const char *path, struct rt_buf *cont
     return err;
 }
 
-struct question {
+struct request {
     const char *path;
     struct rt_buf *content;
     rt_err err;
@@ -138,25 +138,25 @@ struct question {
 };
 
 static void read_piece(struct disk_world *world, void *argument) {
-    struct question *question = argument;
-    question->err = disk_read(world, question->path, question->content);
+    struct request *request = argument;
+    request->err = disk_read(world, request->path, request->content);
 }
 
 rt_err disk_world_read(struct disk_world *world, const char *path, struct rt_buf *content) {
-    struct question question = {.path = path, .content = content};
-    disk_world_run(world, read_piece, &question);
-    return question.err;
+    struct request request = {.path = path, .content = content};
+    disk_world_run(world, read_piece, &request);
+    return request.err;
 }
 
 static void exists_piece(struct disk_world *world, void *argument) {
-    struct question *question = argument;
-    question->exists = disk_exists(world, question->path);
+    struct request *request = argument;
+    request->exists = disk_exists(world, request->path);
 }
 
 bool disk_world_exists(struct disk_world *world, const char *path) {
-    struct question question = {.path = path};
-    disk_world_run(world, exists_piece, &question);
-    return question.exists;
+    struct request request = {.path = path};
+    disk_world_run(world, exists_piece, &request);
+    return request.exists;
 }
 
 bool disk_buf_is(const struct rt_buf *buf, const char *text) {

@@ -1,4 +1,4 @@
-// Brokers that own the bundles of a namespace, on a real metadata node. A question is followed from
+// Brokers that own the bundles of a namespace, on a real metadata node. A request is followed from
 // broker to broker as a client would follow it.
 #ifndef GEMINGA_TESTS_SIM_OWNERS_STAGE_H
 #define GEMINGA_TESTS_SIM_OWNERS_STAGE_H

@@ -17,36 +17,36 @@ static unsigned any(unsigned count) {
 
 // LOOKUPS that nobody waits for. A broker that is killed never answers them.
 
-struct question {
+struct request {
     struct rt_task task;
     struct process *broker;
     struct broker_ask ask;
     bool is_answered;
 };
 
-static struct question questions[BROKERS];
+static struct request requests[BROKERS];
 
-static void on_question(struct broker_ask *ask, rt_err err) {
+static void on_request(struct broker_ask *ask, rt_err err) {
     (void)err;  // while a broker stops or is cut off
     rt_arena_fini(&ask->arena);
-    rt_container_of(ask, struct question, ask)->is_answered = true;
+    rt_container_of(ask, struct request, ask)->is_answered = true;
 }
 
-static void question_run(struct rt_task *task) {
-    struct question *question = rt_container_of(task, struct question, task);
-    broker_owners_ask(question->broker->owners, question->broker->loop, &question->ask);
+static void request_run(struct rt_task *task) {
+    struct request *request = rt_container_of(task, struct request, task);
+    broker_owners_ask(request->broker->owners, request->broker->loop, &request->ask);
 }
 
-static void question_ask(unsigned broker) {
-    struct question *question = &questions[broker];
-    if (!question->is_answered) return;
-    *question = (struct question){.broker = &brokers[broker]};
-    question->ask = (struct broker_ask){.space = SPACE,
-                                        .hash = hash_in(any(bundle_count)),
-                                        .is_authoritative = any(2) != 0,
-                                        .done = on_question};
-    rt_task_init(&question->task, question_run, "test.question");
-    rt_post(brokers[broker].loop, &question->task);
+static void request_ask(unsigned broker) {
+    struct request *request = &requests[broker];
+    if (!request->is_answered) return;
+    *request = (struct request){.broker = &brokers[broker]};
+    request->ask = (struct broker_ask){.space = SPACE,
+                                       .hash = hash_in(any(bundle_count)),
+                                       .is_authoritative = any(2) != 0,
+                                       .done = on_request};
+    rt_task_init(&request->task, request_run, "test.question");
+    rt_post(brokers[broker].loop, &request->task);
 }
 
 // SPLITS, with an ownership table
@@ -76,7 +76,7 @@ static struct { bool is_paused, is_stopping; } states[BROKERS];
 
 static void start(unsigned broker) {
     states[broker].is_paused = states[broker].is_stopping = false;
-    questions[broker].is_answered = true;
+    requests[broker].is_answered = true;
     splits[broker].split.done = NULL;
     rt_sim_start(brokers[broker].node);
     run(1);  // boots it
@@ -123,7 +123,7 @@ static void step(void) {
     if (any(3) == 0) fault(broker);
     for (unsigned i = 0; i < BROKERS; i++) {
         if (!rt_sim_is_running(brokers[i].node) || states[i].is_paused) continue;
-        question_ask(i);
+        request_ask(i);
         if (has_table && any(3) == 0) split(i);
     }
     run(any(1500));
@@ -180,7 +180,7 @@ static void drill(void) {
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         if (has_table) shared_table_use();
         memset(states, 0, sizeof(states));
-        for (unsigned i = 0; i < BROKERS; i++) questions[i].is_answered = true;
+        for (unsigned i = 0; i < BROKERS; i++) requests[i].is_answered = true;
         stage_open(seed, BROKERS);
         for (unsigned i = 0; i < STEPS; i++) step();
         quiet();

@@ -117,9 +117,9 @@ static bool joins(struct client *self, const char *role, const char *group) {
                  (struct broker_access){.action = BROKER_CONSUME,
                                         .space = RT_BYTES_LITERAL("public/default"),
                                         .accepts_any_topic = true,
-                                        .question = {.resource = BROKER_ON_GROUP,
-                                                     .operation = BROKER_OP_READ,
-                                                     .name = rt_bytes_of(group)}});
+                                        .access_query = {.resource = BROKER_ON_GROUP,
+                                                         .operation = BROKER_OP_READ,
+                                                         .name = rt_bytes_of(group)}});
 }
 
 // `expected` has an x for each client whose grant was revoked.
@@ -277,13 +277,13 @@ Test(rules, a_denial_holds_for_a_dead_letter_topic_until_that_is_deleted) {
 
 static struct {
     struct broker_origins_wait wait;
-    unsigned questions;
+    unsigned requests;
     bool is_stored;
 } origin;
 
 static void origin_ask(struct broker_origins_wait *wait) {
     const struct broker_auth *auth = cluster_service(1, 1)->auth;
-    origin.questions++;
+    origin.requests++;
     origin.is_stored = broker_origin_record(auth, RT_BYTES_LITERAL(FULL("a")),
                                             RT_BYTES_LITERAL(FULL("graves")), false);
     if (!origin.is_stored) broker_origins_await(auth, wait, origin_ask);
@@ -299,7 +299,7 @@ Test(rules, the_wait_for_an_origin_ends_when_it_is_stored) {
     cluster_run(cluster_service(1, 1)->loop, origin_start, &origin.wait);
     cluster_pass_ms(500);
     cr_assert(origin.is_stored);
-    cr_assert_eq(origin.questions, 2);
+    cr_assert_eq(origin.requests, 2);
     end();
 }
 

@@ -15,7 +15,7 @@ static bool has_same_key(const struct message *a, const struct message *b) {
     return a->producer == b->producer && a->key == b->key;
 }
 
-// Counts what an answer to a question at `asked_ns` must have at least.
+// Counts what an answer to a request at `asked_ns` must have at least.
 static struct tally tally_expect(const struct message *sample, uint64_t asked_ns) {
     const struct audience_place place = {sample->region, sample->topic, ORDERED};
     struct tally tally = {0, 0};

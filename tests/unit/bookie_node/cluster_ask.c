@@ -11,7 +11,7 @@ static const uint8_t master_key[PROTO_BK_KEY_SIZE] = "the key of the test";
 
 // BOOKIES
 
-struct question {
+struct query {
     struct rt_task task;
     struct cluster *cluster;
     struct cluster_bookie *bookie;
@@ -20,7 +20,7 @@ struct question {
     bool is_done;
 };
 
-static struct question question;
+static struct query query;
 
 static void data_keep(struct cluster_client *client, struct rt_bytes bytes) {
     cr_assert_leq(bytes.size, sizeof(client->data));
@@ -32,65 +32,63 @@ static void on_open(struct rt_conn *conn) {
     uint8_t head[HEAD_MAX], length[LENGTH_SIZE];
     size_t behind = 0;
     struct rt_writer w = rt_writer_over(head, sizeof(head));
-    cr_assert_not(proto_bk_request_encode(&question.request, &w, &behind));
+    cr_assert_not(proto_bk_request_encode(&query.request, &w, &behind));
     size_t size = (size_t)(w.at - head);
     struct rt_writer prefix = rt_writer_over(length, sizeof(length));
     rt_write_be32(&prefix, (uint32_t)(size + behind));
     rt_conn_send(conn, RT_BYTES(length, sizeof(length)));
     rt_conn_send(conn, RT_BYTES(head, size));
-    if (behind) rt_conn_send(conn, question.request.body);
+    if (behind) rt_conn_send(conn, query.request.body);
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
-    struct cluster_client *client = &question.cluster->client;
-    rt_err err =
-        proto_bk_response_decode(rt_frame_bytes(frame, 0, frame->size), &question.response);
+    struct cluster_client *client = &query.cluster->client;
+    rt_err err = proto_bk_response_decode(rt_frame_bytes(frame, 0, frame->size), &query.response);
     cr_assert_not(err);
-    data_keep(client, question.response.body);
+    data_keep(client, query.response.body);
     rt_conn_close(conn, RT_OK);
 }
 
 static void on_closed(struct rt_conn *conn, rt_err why) {
     (void)conn, (void)why;
-    question.is_done = true;
+    query.is_done = true;
 }
 
-static void question_run(struct rt_task *task) {
+static void request_run(struct rt_task *task) {
     static const struct rt_conn_events events = {
         .name = "test", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
     static const struct rt_stream_options options = {.framing = RT_FRAMES_BE32};
-    struct cluster_client *client = &question.cluster->client;
+    struct cluster_client *client = &query.cluster->client;
     char address[64];
     (void)task;
-    snprintf(address, sizeof(address), "tcp://%s", question.bookie->id);
+    snprintf(address, sizeof(address), "tcp://%s", query.bookie->id);
     client->conn = (struct rt_conn){0};
     rt_conn_dial(&client->conn, client->loop, address, &events, &options);
 }
 
 static void give_up_run(struct rt_task *task) {
     (void)task;
-    rt_conn_close(&question.cluster->client.conn, RT_ETIMEDOUT);
+    rt_conn_close(&query.cluster->client.conn, RT_ETIMEDOUT);
 }
 
 // Returns PROTO_BK_CODES if the connection ended, or if there was no response for half a minute.
 static enum proto_bk_code ask(struct cluster_bookie *bookie,
                               const struct proto_bk_request *request) {
-    question = (struct question){.cluster = bookie->cluster, .bookie = bookie, .request = *request};
-    question.request.form = PROTO_BK_V3;
-    question.request.version = PROTO_BK_V3;
-    question.request.key = RT_BYTES(master_key, sizeof(master_key));
-    question.request.flags |= PROTO_BK_HAS_KEY;
-    question.response.code = PROTO_BK_CODES;
-    rt_task_init(&question.task, question_run, "test.ask");
-    rt_post(bookie->cluster->client.loop, &question.task);
-    for (unsigned ms = 0; !question.is_done && ms < TIMEOUT_MS; ms++)
-        cluster_run(bookie->cluster, 1);
-    if (!question.is_done) {
-        rt_task_init(&question.task, give_up_run, "test.give_up");
-        rt_post(bookie->cluster->client.loop, &question.task);
-        cluster_wait(bookie->cluster, &question.is_done);
+    query = (struct query){.cluster = bookie->cluster, .bookie = bookie, .request = *request};
+    query.request.form = PROTO_BK_V3;
+    query.request.version = PROTO_BK_V3;
+    query.request.key = RT_BYTES(master_key, sizeof(master_key));
+    query.request.flags |= PROTO_BK_HAS_KEY;
+    query.response.code = PROTO_BK_CODES;
+    rt_task_init(&query.task, request_run, "test.ask");
+    rt_post(bookie->cluster->client.loop, &query.task);
+    for (unsigned ms = 0; !query.is_done && ms < TIMEOUT_MS; ms++) cluster_run(bookie->cluster, 1);
+    if (!query.is_done) {
+        rt_task_init(&query.task, give_up_run, "test.give_up");
+        rt_post(bookie->cluster->client.loop, &query.task);
+        cluster_wait(bookie->cluster, &query.is_done);
     }
-    return question.response.code;
+    return query.response.code;
 }
 
 static struct rt_bytes entry_make(int64_t ledger, int64_t entry, size_t size) {

@@ -10,7 +10,7 @@ struct answer {
     const char *path;    // a part of it
     int status;
     const char *text;
-    unsigned after, times;  // it is given after so many such questions, so often; 0: always
+    unsigned after, times;  // it is given after so many such requests, so often; 0: always
 };
 
 #define VIEW_OF_A(members) {NULL, "reachability", 200, "{\"brokerId\":\"a\"," members "}", 0, 0}
@@ -26,21 +26,21 @@ static const struct answer usual[] = {
     {NULL, "/admin/v3/", 405, "", 0, 0},
     {NULL, "", 200, "{}", 0, 0}};
 
-static bool matches(const struct answer *answer, const struct health_question *question) {
-    return answer->path && !answer->broker == !question->broker &&
-           strstr(question->path, answer->path);
+static bool matches(const struct answer *answer, const struct health_request *request) {
+    return answer->path && !answer->broker == !request->broker &&
+           strstr(request->path, answer->path);
 }
 
-static void question_answer(struct health_question *question, const struct answer odd[2],
-                            unsigned seen[2]) {
+static void request_answer(struct health_request *request, const struct answer odd[2],
+                           unsigned seen[2]) {
     const struct answer *answer = usual;
-    while (!matches(answer, question)) answer++;
+    while (!matches(answer, request)) answer++;
     for (size_t i = 0; i < 2; i++) {
-        if (!matches(&odd[i], question) || seen[i]++ < odd[i].after) continue;
+        if (!matches(&odd[i], request) || seen[i]++ < odd[i].after) continue;
         if (!odd[i].times || seen[i] <= odd[i].after + odd[i].times) answer = &odd[i];
     }
-    question->status = answer->status;
-    cr_assert(!rt_json_parse(rt_bytes_of(answer->text), &question->answer, NULL));
+    request->status = answer->status;
+    cr_assert(!rt_json_parse(rt_bytes_of(answer->text), &request->answer, NULL));
 }
 
 Test(health, each_answer_gives_its_state_and_finding) {
@@ -94,7 +94,7 @@ Test(health, each_answer_gives_its_state_and_finding) {
         health_survey_init(&survey, "a");
         while (health_survey_next(&survey)) {
             for (size_t j = 0; j < survey.count; j++)
-                question_answer(&survey.questions[j], rows[i].odd, seen);
+                request_answer(&survey.queries[j], rows[i].odd, seen);
         }
         json_t *report = health_survey_end(&survey, 1);
         const json_t *problems = json_object_get(report, "problems");
@@ -115,7 +115,7 @@ static void view_expect(const char *members, const char *problem, const char *no
     unsigned seen[2] = {0};
     health_survey_init(&survey, "a");
     while (health_survey_next(&survey)) {
-        for (size_t i = 0; i < survey.count; i++) question_answer(&survey.questions[i], odd, seen);
+        for (size_t i = 0; i < survey.count; i++) request_answer(&survey.queries[i], odd, seen);
     }
     json_t *report = health_survey_end(&survey, 1);
     const json_t *first = json_array_get(json_object_get(report, "problems"), 0);

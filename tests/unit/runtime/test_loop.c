@@ -238,7 +238,7 @@ Test(runtime_loop, a_task_posted_to_a_loop_of_another_machine_is_handed_over_at_
     hand_machine_fini(&hand);
 }
 
-static void question_run(struct rt_task *task) {
+static void request_run(struct rt_task *task) {
     (void)task;
     struct rt_loop *loop = hand_loop(&hand, 0);
     cr_assert_eq(rt_loop_current(), loop);
@@ -255,7 +255,7 @@ Test(runtime_loop, rt_loop_current_returns_the_loop_during_its_turns_only) {
     start(2);
     cr_assert_null(rt_loop_current());
     struct rt_task task;
-    hand_in_turn(&hand, question_run, &task);
+    hand_in_turn(&hand, request_run, &task);
     cr_assert_null(rt_loop_current());
     cr_assert_null(rt_machine_current());
     hand_machine_fini(&hand);

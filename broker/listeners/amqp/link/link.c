@@ -86,13 +86,13 @@ static void link_search(struct amqp_link *link) {
 }
 
 static void link_resume(struct amqp_link *link) {
-    uint64_t question_count = link->question_count;
+    uint64_t request_count = link->request_count;
     link->state = AMQP_LINK_ATTACHED;
     link->failures = 0;
     amqp_receivers_claim(link);
     amqp_settlements_repeat(link);
     amqp_link_send(link, &(struct amqp_queue_request){.kind = AMQP_REQUEST_CLAIMED});
-    amqp_requests_repeat(link, question_count);
+    amqp_requests_repeat(link, request_count);
 }
 
 static void on_event(struct amqp_pipe *pipe, const struct amqp_queue_event *event) {
@@ -117,7 +117,7 @@ static void on_retry_or_end(struct rt_timer *timer) {
 // queue's topic may never open. The next attempt to attach then finds the queue deleted.
 static void overdue_delete_enforce(const struct amqp_link *link) {
     struct amqp_server *server = link->links->server;
-    for (const struct amqp_question *at = link->questions; at; at = at->hh.next) {
+    for (const struct amqp_request *at = link->requests; at; at = at->hh.next) {
         const struct amqp_queue_request *request = &at->request;
         if (rt_loop_now(server->loop) - at->asked_ns < DELETE_TIMEOUT_MS * RT_NS_PER_MS) return;
         if (request->kind == AMQP_REQUEST_DELETE && !request->deletion.if_unused &&

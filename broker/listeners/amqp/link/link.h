@@ -33,8 +33,8 @@ struct amqp_link {
     uint64_t publisher, last_sequence;
     uint64_t overdue_sequence;  // of the latest sent publish that was given up; 0: it was answered
 
-    struct amqp_question *questions;  // uthash by serial, in the order in which they were asked
-    uint64_t question_count;
+    struct amqp_request *requests;  // uthash by serial, in the order in which they were asked
+    uint64_t request_count;
 
     struct amqp_receiver *receivers;  // uthash by id
     struct rt_list settled;           // struct amqp_held; no FLUSH has confirmed them
@@ -71,7 +71,7 @@ static inline void amqp_complete(struct amqp_completion completion,
 // REQUESTS THAT GET AN ANSWER (requests.c)
 
 // A request that gets an answer, other than a publish.
-struct amqp_question {
+struct amqp_request {
     struct amqp_queue_request request;
     struct amqp_completion completion;
     uint64_t asked_ns;
@@ -81,16 +81,16 @@ struct amqp_question {
 void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message,
                            struct amqp_letter letter, struct amqp_completion completion);
 // Sends a request. The returned struct is valid until its completion begins.
-struct amqp_question *amqp_requests_ask(struct amqp_link *link,
-                                        const struct amqp_queue_request *request,
-                                        struct amqp_completion completion);
+struct amqp_request *amqp_requests_ask(struct amqp_link *link,
+                                       const struct amqp_queue_request *request,
+                                       struct amqp_completion completion);
 // Removes the request without running its completion.
-void amqp_requests_forget(struct amqp_link *link, struct amqp_question *question);
-struct amqp_question *amqp_requests_find(const struct amqp_link *link, uint64_t serial);  // or NULL
+void amqp_requests_forget(struct amqp_link *link, struct amqp_request *query);
+struct amqp_request *amqp_requests_find(const struct amqp_link *link, uint64_t serial);  // or NULL
 void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event *answer);
 // Resends through a new pipe the pending publishes, and the pending requests among the first
-// `question_count` that the link has ever made.
-void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count);
+// `request_count` that the link has ever made.
+void amqp_requests_repeat(struct amqp_link *link, uint64_t request_count);
 // Completes the requests that are at least `age_ms` old with `result`.
 void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result);
 bool amqp_requests_are_open(const struct amqp_link *link);

@@ -19,14 +19,14 @@ struct amqp_receiver {
     struct broker_replay_start former_start;  // in a stream, before the last delivery
     struct amqp_credit unsent_credit;
     struct rt_flush credit_flush;
-    struct amqp_question *start, *claim;  // a CONSUME without an answer, or NULL
+    struct amqp_request *start, *claim;   // a CONSUME without an answer, or NULL
     bool is_consumer;                     // the queue has accepted it, and has not ended it
     bool is_leaving;                      // the caller has cancelled or closed it
     bool is_closed;
 
     struct amqp_completion started, cancelled, closed;
     enum amqp_queue_result close_result;
-    unsigned refs;  // the caller until the close, and each open question but gets and claims
+    unsigned refs;  // the caller until the close, and each open request but gets and claims
 };
 
 static void claim_forget(struct amqp_receiver *receiver) {
@@ -47,9 +47,9 @@ static void receiver_unref(struct amqp_receiver *receiver) {
     rt_free(receiver);
 }
 
-static struct amqp_question *receiver_request(struct amqp_receiver *receiver,
-                                              enum amqp_request_kind kind,
-                                              struct amqp_completion completion) {
+static struct amqp_request *receiver_request(struct amqp_receiver *receiver,
+                                             enum amqp_request_kind kind,
+                                             struct amqp_completion completion) {
     const struct amqp_queue_request request = {
         .kind = kind, .consumer = receiver->id, .consume = receiver->consume};
     return amqp_requests_ask(receiver->link, &request, completion);

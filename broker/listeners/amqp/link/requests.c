@@ -106,37 +106,37 @@ static void publishes_give_up(struct amqp_link *link, struct rt_list *list, uint
     }
 }
 
-// QUESTIONS
+// REQUESTS
 
-struct amqp_question *amqp_requests_ask(struct amqp_link *link,
-                                        const struct amqp_queue_request *request,
-                                        struct amqp_completion completion) {
-    struct amqp_question *question = RT_NEW(struct amqp_question);
-    question->request = *request;
-    question->request.serial = ++link->question_count * 2;
-    question->completion = completion;
-    question->asked_ns = now_ns(link);
-    HASH_ADD(hh, link->questions, request.serial, sizeof(request->serial), question);
-    amqp_link_send(link, &question->request);
+struct amqp_request *amqp_requests_ask(struct amqp_link *link,
+                                       const struct amqp_queue_request *request,
+                                       struct amqp_completion completion) {
+    struct amqp_request *query = RT_NEW(struct amqp_request);
+    query->request = *request;
+    query->request.serial = ++link->request_count * 2;
+    query->completion = completion;
+    query->asked_ns = now_ns(link);
+    HASH_ADD(hh, link->requests, request.serial, sizeof(request->serial), query);
+    amqp_link_send(link, &query->request);
     amqp_link_touch(link);
-    return question;
+    return query;
 }
 
-struct amqp_question *amqp_requests_find(const struct amqp_link *link, uint64_t serial) {
-    struct amqp_question *question;
-    HASH_FIND(hh, link->questions, &serial, sizeof(serial), question);
-    return question;
+struct amqp_request *amqp_requests_find(const struct amqp_link *link, uint64_t serial) {
+    struct amqp_request *query;
+    HASH_FIND(hh, link->requests, &serial, sizeof(serial), query);
+    return query;
 }
 
-void amqp_requests_forget(struct amqp_link *link, struct amqp_question *question) {
-    HASH_DEL(link->questions, question);
-    rt_free(question);
+void amqp_requests_forget(struct amqp_link *link, struct amqp_request *query) {
+    HASH_DEL(link->requests, query);
+    rt_free(query);
 }
 
-static void request_complete(struct amqp_link *link, struct amqp_question *question,
+static void request_complete(struct amqp_link *link, struct amqp_request *query,
                              const struct amqp_queue_event *answer) {
-    const struct amqp_completion completion = question->completion;
-    amqp_requests_forget(link, question);
+    const struct amqp_completion completion = query->completion;
+    amqp_requests_forget(link, query);
     amqp_complete(completion, answer);
 }
 
@@ -144,15 +144,15 @@ static void request_complete(struct amqp_link *link, struct amqp_question *quest
 
 void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event *answer) {
     if (answer->serial % 2) return publish_answer(link, answer);
-    struct amqp_question *question = amqp_requests_find(link, answer->serial);
-    if (question) request_complete(link, question, answer);
+    struct amqp_request *query = amqp_requests_find(link, answer->serial);
+    if (query) request_complete(link, query, answer);
 }
 
 // Other requests are resent before the publishes, so that a repeated purge does not remove a later
 // publish.
-void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count) {
-    for (const struct amqp_question *at = link->questions; at; at = at->hh.next) {
-        if (at->request.serial / 2 <= question_count) amqp_link_send(link, &at->request);
+void amqp_requests_repeat(struct amqp_link *link, uint64_t request_count) {
+    for (const struct amqp_request *at = link->requests; at; at = at->hh.next) {
+        if (at->request.serial / 2 <= request_count) amqp_link_send(link, &at->request);
     }
     rt_list_each (node, &link->sent) publish_send(link, publish_of(node), true);
     link->overdue_sequence = 0;
@@ -161,18 +161,18 @@ void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count) {
 
 void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result) {
     const struct amqp_queue_event answer = {.kind = AMQP_EVENT_ANSWER, .result = result};
-    uint64_t age_ns = age_ms * RT_NS_PER_MS, last_serial = link->question_count * 2;
+    uint64_t age_ns = age_ms * RT_NS_PER_MS, last_serial = link->request_count * 2;
     // Publishes to an attached memory queue do not time out: it delays its answers for as long as
     // it is full.
     if (link->state != AMQP_LINK_ATTACHED || link->destination->topic.size) {
         publishes_give_up(link, &link->sent, age_ns, &answer);
         publishes_give_up(link, &link->unsent, age_ns, &answer);
     }
-    while (link->questions && link->questions->request.serial <= last_serial &&
-           now_ns(link) - link->questions->asked_ns >= age_ns)
-        request_complete(link, link->questions, &answer);
+    while (link->requests && link->requests->request.serial <= last_serial &&
+           now_ns(link) - link->requests->asked_ns >= age_ns)
+        request_complete(link, link->requests, &answer);
 }
 
 bool amqp_requests_are_open(const struct amqp_link *link) {
-    return link->questions || !rt_list_is_empty(&link->sent) || !rt_list_is_empty(&link->unsent);
+    return link->requests || !rt_list_is_empty(&link->sent) || !rt_list_is_empty(&link->unsent);
 }

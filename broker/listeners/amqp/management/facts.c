@@ -12,7 +12,7 @@ enum { PAGE_BYTES = 256 << 10 };
 
 struct page {
     struct amqp_server *server;
-    const json_t *question;
+    const json_t *request;
     json_t *vhost;  // of the object that is being visited
     json_t *node;
     json_int_t skip, rows, connections, channels;
@@ -23,14 +23,14 @@ struct page {
 };
 
 static bool vhost_enter(struct page *page, struct rt_bytes space) {
-    page->vhost = json_object_getn(json_object_get(page->question, "vhosts"),
+    page->vhost = json_object_getn(json_object_get(page->request, "vhosts"),
                                    (const char *)space.data, space.size);
     return page->vhost && !page->has_more;
 }
 
 static bool name_is_wanted(const struct page *page, struct rt_bytes name) {
-    return !json_object_get(page->question, "name") ||
-           rt_bytes_equal(amqp_member_bytes(page->question, "name"), name);
+    return !json_object_get(page->request, "name") ||
+           rt_bytes_equal(amqp_member_bytes(page->request, "name"), name);
 }
 
 // Returns whether the row with this name belongs on the page.
@@ -49,7 +49,7 @@ static bool row_begin(struct page *page, struct rt_bytes name) {
 // Goes on to the queue or connection with this number. Returns false if the page is complete.
 static bool page_advance(struct page *page, uint64_t number) {
     if (page->has_more) return false;
-    if (json_integer_value(json_object_get(page->question, "from"))) page->skip = 0;
+    if (json_integer_value(json_object_get(page->request, "from"))) page->skip = 0;
     page->from = number;
     page->passed = 0;
     return number != 0;
@@ -83,7 +83,7 @@ static void on_queue(void *owner, const struct amqp_queue_address *queue,
 }
 
 static void queues_list(struct page *page) {
-    const json_t *ids = json_object_get(page->question, "ids");
+    const json_t *ids = json_object_get(page->request, "ids");
     for (size_t i = 0; i < json_array_size(ids); i++)
         amqp_queues_visit_id(page->server, amqp_queue_id_read(json_array_get(ids, i)), on_queue,
                              page);
@@ -226,7 +226,7 @@ static bool connection_is_wanted(void *owner, const struct amqp_connection_facts
 
 static void connections_close(struct page *page) {
     if (amqp_sessions_force_close(page->server, connection_is_wanted, page,
-                                  amqp_member_bytes(page->question, "reason")))
+                                  amqp_member_bytes(page->request, "reason")))
         row_end(page, json_object());
 }
 
@@ -245,15 +245,15 @@ static const struct subject {
     {AMQP_ABOUT_CLOSING, .run = connections_close},
 };
 
-void amqp_facts_answer(struct amqp_server *server, const json_t *question, struct rt_buf *answer) {
+void amqp_facts_answer(struct amqp_server *server, const json_t *request, struct rt_buf *answer) {
     struct page page = {.server = server,
-                        .question = question,
-                        .node = json_object_get(question, "node"),
-                        .skip = json_integer_value(json_object_get(question, "skip")),
-                        .from = (uint64_t)json_integer_value(json_object_get(question, "from")),
+                        .request = request,
+                        .node = json_object_get(request, "node"),
+                        .skip = json_integer_value(json_object_get(request, "skip")),
+                        .from = (uint64_t)json_integer_value(json_object_get(request, "from")),
                         .out = answer};
     for (size_t i = 0; i < sizeof(subjects) / sizeof(subjects[0]); i++) {
-        if (!amqp_member_is(question, "about", subjects[i].name)) continue;
+        if (!amqp_member_is(request, "about", subjects[i].name)) continue;
         rt_buf_print(answer, "{\"rows\":[");
         if (subjects[i].run)
             subjects[i].run(&page);

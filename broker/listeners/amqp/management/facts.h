@@ -1,6 +1,6 @@
 // What one loop knows about its queues, exchanges and connections, as rows of JSON.
 //
-// Question: {"about": "queues", "vhosts": {NAMESPACE: VHOST}, "node": NAME, "loop": 0, "skip": 0},
+// Request: {"about": "queues", "vhosts": {NAMESPACE: VHOST}, "node": NAME, "loop": 0, "skip": 0},
 //           perhaps with "from" and "name", for "queues" with "ids", for "closing" with "reason"
 // Answer:   {"rows": [...], "more": false, "loops": 2, "from": 0, "skip": 0}
 //
@@ -28,7 +28,7 @@
 #define AMQP_ABOUT_CLOSING "closing"      // closes connections; one row if there were any
 
 // Appends this loop's facts for the request, which may be any JSON object.
-void amqp_facts_answer(struct amqp_server *server, const json_t *question, struct rt_buf *answer);
+void amqp_facts_answer(struct amqp_server *server, const json_t *request, struct rt_buf *answer);
 // The member "id" of a queue's row.
 json_t *amqp_queue_id_json(uint64_t id);
 uint64_t amqp_queue_id_read(const json_t *text);  // 0: it is no text

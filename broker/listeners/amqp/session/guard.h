@@ -1,5 +1,5 @@
 // Asks the rules what a client may do in a vhost, for connections and for the management API. The
-// questions are the checks that RabbitMQ makes of its permissions. Where no rule applies, the
+// requests are the checks that RabbitMQ makes of its permissions. Where no rule applies, the
 // grants decide.
 //
 // A message that reaches a stored queue is written to a topic, so a Deny on that topic counts. A

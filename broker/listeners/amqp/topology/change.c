@@ -1,7 +1,8 @@
-// The caller's side of changes and syncs. What this loop's copy cannot answer goes to the keeper.
+// The caller's side of changes and syncs. What this loop's copy cannot answer goes to the topology
+// writer.
 #include <assert.h>
 
-#include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/listeners/amqp/topology/writer.h"
 #include "runtime/machine.h"
 
 enum { TRUST_MS = 100 };  // too short for another broker to start and change something

@@ -1,7 +1,7 @@
-// Passes a keeper's changes to the other loops, in rounds. A round ends when every loop has applied
-// its part, and only then are the jobs answered. So a client that has its answer finds the change
-// through any connection to this broker.
-#include "broker/listeners/amqp/topology/keeper.h"
+// Passes a topology writer's changes to the other loops, in rounds. A round ends when every loop
+// has applied its part, and only then are the jobs answered. So a client that has its answer finds
+// the change through any connection to this broker.
+#include "broker/listeners/amqp/topology/writer.h"
 #include "proto/amqp/tables.h"
 
 enum { CHANGES_PER_TURN = 1000 };
@@ -25,10 +25,10 @@ static struct broker_folder_record change_read(struct rt_reader *r) {
     return change;
 }
 
-void amqp_copies_queue_change(struct amqp_keeper *keeper,
+void amqp_copies_queue_change(struct amqp_writer *writer,
                               const struct broker_folder_record *change) {
-    for (unsigned i = 1; i < keeper->server->service->count; i++) {
-        if (keeper->copies[i].has_snapshot) change_write(&keeper->copies[i].unsent, change);
+    for (unsigned i = 1; i < writer->server->service->count; i++) {
+        if (writer->copies[i].has_snapshot) change_write(&writer->copies[i].unsent, change);
     }
 }
 
@@ -44,12 +44,12 @@ static void snapshot_write(struct rt_buf *out, const struct amqp_model *model) {
 
 static void on_applied(struct rt_task *task) {
     struct amqp_copy *copy = rt_container_of(task, struct amqp_copy, task);
-    struct amqp_keeper *keeper = copy->keeper;
+    struct amqp_writer *writer = copy->writer;
     rt_buf_fini(&copy->sent);
     if (copy->end) copy->vhost = NULL;
-    if (--keeper->copies_awaited) return;
-    amqp_jobs_answer(&keeper->answering);
-    amqp_keeper_step_soon(keeper);
+    if (--writer->copies_awaited) return;
+    amqp_jobs_answer(&writer->answering);
+    amqp_writer_step_soon(writer);
 }
 
 // Runs on the loop of the copy.
@@ -60,7 +60,8 @@ static void changes_apply(struct rt_task *task) {
         rt_reader_over(rt_bytes_skip(rt_buf_bytes(&copy->sent), copy->applied_size));
     for (unsigned i = 0; i < CHANGES_PER_TURN && rt_reader_left(&r); i++) {
         const struct broker_folder_record change = change_read(&r);
-        RT_IGNORE(amqp_model_apply(&vhost->model, &change));  // The keeper has logged an error.
+        // The topology writer has logged an error.
+        RT_IGNORE(amqp_model_apply(&vhost->model, &change));
     }
     copy->applied_size = copy->sent.size - rt_reader_left(&r);
     if (rt_reader_left(&r)) return rt_defer(vhost->server->loop, task);
@@ -74,25 +75,25 @@ static void changes_apply(struct rt_task *task) {
     rt_post(vhost->server->all->loop, task);
 }
 
-static void copy_send(struct amqp_keeper *keeper, struct amqp_copy *copy) {
-    if (!copy->has_snapshot && !keeper->end) snapshot_write(&copy->unsent, &keeper->vhost->model);
-    *copy = (struct amqp_copy){.keeper = keeper,
+static void copy_send(struct amqp_writer *writer, struct amqp_copy *copy) {
+    if (!copy->has_snapshot && !writer->end) snapshot_write(&copy->unsent, &writer->vhost->model);
+    *copy = (struct amqp_copy){.writer = writer,
                                .vhost = copy->vhost,
                                .has_snapshot = true,
                                .sent = copy->unsent,
-                               .end = keeper->end};
-    keeper->copies_awaited++;
+                               .end = writer->end};
+    writer->copies_awaited++;
     rt_task_init(&copy->task, changes_apply, "amqp.copy");
     rt_post(copy->vhost->server->loop, &copy->task);
 }
 
-void amqp_copies_flush(struct amqp_keeper *keeper) {
-    if (keeper->copies_awaited) return;
-    for (unsigned i = 1; i < keeper->server->service->count; i++) {
-        struct amqp_copy *copy = &keeper->copies[i];
-        if (copy->vhost && (copy->unsent.size || !copy->has_snapshot || keeper->end))
-            copy_send(keeper, copy);
+void amqp_copies_flush(struct amqp_writer *writer) {
+    if (writer->copies_awaited) return;
+    for (unsigned i = 1; i < writer->server->service->count; i++) {
+        struct amqp_copy *copy = &writer->copies[i];
+        if (copy->vhost && (copy->unsent.size || !copy->has_snapshot || writer->end))
+            copy_send(writer, copy);
     }
-    rt_list_splice(&keeper->answering, &keeper->finished);
-    if (!keeper->copies_awaited) amqp_jobs_answer(&keeper->answering);
+    rt_list_splice(&writer->answering, &writer->finished);
+    if (!writer->copies_awaited) amqp_jobs_answer(&writer->answering);
 }

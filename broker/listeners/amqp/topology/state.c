@@ -104,7 +104,7 @@ void amqp_vhost_end(struct amqp_vhost *vhost, rt_err reason) {
     struct amqp_topology *topology = vhost->server->topology;
     assert(reason && !vhost->end);
     vhost->end = reason;
-    vhost->keeper = NULL;
+    vhost->writer = NULL;
     broker_region_watch_end(&vhost->regions);
     HASH_DEL(topology->vhosts, vhost);
     rt_list_push_back(&topology->ended, &vhost->link);

@@ -1,5 +1,5 @@
 // The per-loop state of this folder: the loop's vhosts, and the jobs that it sends to their
-// keepers.
+// topology writers.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 
@@ -17,8 +17,8 @@ struct amqp_topology {
     amqp_discard_fn *discard;
     struct amqp_walk *walk;  // on the first loop, like the next
     struct broker_gap_source gaps;
-    // Counts the vhosts that have not ended, jobs, keepers and the walk. Other loops may post to
-    // these.
+    // Counts the vhosts that have not ended, jobs, topology writers and the walk. Other loops may
+    // post to these.
     size_t refs;
     bool is_stopping;
     struct rt_task *stopped;
@@ -26,7 +26,8 @@ struct amqp_topology {
 
 enum { AMQP_SUBJECT_BUCKETS = 128 };
 
-// A vhost stays open until its keeper ends it, and in memory until it has no hold and no job.
+// A vhost stays open until its topology writer ends it, and in memory until it has no hold and no
+// job.
 struct amqp_vhost {
     UT_hash_handle hh;
     struct rt_list link;  // after its end
@@ -35,7 +36,7 @@ struct amqp_vhost {
     struct rt_account *account;  // of its tenant; held
     struct amqp_model model;
     struct broker_region_watch regions;
-    struct amqp_keeper *keeper;  // on the first loop, until the end
+    struct amqp_writer *writer;  // on the first loop, until the end
     bool is_ready;
     rt_err end;  // the reason why it has ended; RT_ENOTFOUND: its namespace is gone
 
@@ -53,7 +54,7 @@ struct amqp_vhost {
 // A change or a sync. It belongs to the first loop from its post until its answer.
 struct amqp_job {
     struct amqp_change *change;  // stays with the caller's loop; NULL: no caller waits
-    struct amqp_vhost *vhost;    // the caller's; NULL: the keeper has made the job
+    struct amqp_vhost *vhost;    // the caller's; NULL: the topology writer has made the job
     void (*answered)(struct rt_task *task);
     struct rt_task task;
     bool is_sync;
@@ -68,9 +69,9 @@ struct amqp_job {
     bool is_model_trusted;  // No other broker runs, or the metadata service cannot be asked.
 
     struct amqp_job_progress {
-        struct amqp_keeper *keeper;
-        struct rt_list link;    // in the keeper's list for what the job waits for
-        UT_hash_handle hh;      // among the keeper's subjects, if it is its turn
+        struct amqp_writer *writer;
+        struct rt_list link;    // in the topology writer's list for what the job waits for
+        UT_hash_handle hh;      // among the topology writer's subjects, if it is its turn
         struct rt_list rivals;  // the ring of the jobs with its subject, in their order
         uint64_t since_ns, ticket, clock;
         unsigned write_count;

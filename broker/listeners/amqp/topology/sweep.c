@@ -4,30 +4,30 @@
 // Records arrive in any order, so a binding may look like an orphan, and an exchange unused, only
 // because other records are still on their way. An item is therefore removed only after a sync that
 // began when it had been seen. Ids never return, and a later bind changes the exchange's version.
-#include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/listeners/amqp/topology/writer.h"
 
 enum { EDITS_MAX = 500, CONFLICTS_MAX = 8 };
 
-static void sweep_sync(struct amqp_keeper *keeper) {
-    keeper->sweep.ticket = broker_folder_sync(keeper->folder);
-    keeper->sweep.ticket_clock = keeper->vhost->model.clock;
+static void sweep_sync(struct amqp_writer *writer) {
+    writer->sweep.ticket = broker_folder_sync(writer->folder);
+    writer->sweep.ticket_clock = writer->vhost->model.clock;
 }
 
 // The walk starts another sweep if anything is left.
-static void sweep_end(struct amqp_keeper *keeper) {
-    keeper->sweep.is_wanted = false;
-    keeper->sweep.conflicts = 0;
-    amqp_jobs_end_cascades(keeper, UINT64_MAX);
+static void sweep_end(struct amqp_writer *writer) {
+    writer->sweep.is_wanted = false;
+    writer->sweep.conflicts = 0;
+    amqp_jobs_end_cascades(writer, UINT64_MAX);
 }
 
 static void on_written(struct broker_folder_write *write, rt_err err) {
-    struct amqp_keeper *keeper = rt_container_of(write, struct amqp_keeper, sweep.write);
-    struct amqp_sweep *sweep = &keeper->sweep;
+    struct amqp_writer *writer = rt_container_of(write, struct amqp_writer, sweep.write);
+    struct amqp_sweep *sweep = &writer->sweep;
     amqp_plan_fini(&sweep->plan);
-    amqp_keeper_step_soon(keeper);
+    amqp_writer_step_soon(writer);
     sweep->conflicts = err ? sweep->conflicts + 1 : 0;
-    if (sweep->conflicts == CONFLICTS_MAX) return sweep_end(keeper);
-    if (err) sweep_sync(keeper);
+    if (sweep->conflicts == CONFLICTS_MAX) return sweep_end(writer);
+    if (err) sweep_sync(writer);
 }
 
 static void synced_removals_add(struct amqp_sweep *sweep, const struct rt_list *items) {
@@ -39,14 +39,14 @@ static void synced_removals_add(struct amqp_sweep *sweep, const struct rt_list *
 }
 
 // Unused exchanges are deleted in separate writes, since clients wait for them.
-static void sweep_plan(struct amqp_keeper *keeper) {
-    const struct amqp_model *model = &keeper->vhost->model;
-    struct amqp_sweep *sweep = &keeper->sweep;
+static void sweep_plan(struct amqp_writer *writer) {
+    const struct amqp_model *model = &writer->vhost->model;
+    struct amqp_sweep *sweep = &writer->sweep;
     synced_removals_add(sweep, &model->unused);
     if (sweep->plan.count) return;
-    amqp_jobs_end_cascades(keeper,
+    amqp_jobs_end_cascades(writer,
                            rt_list_is_empty(&model->unused) ? UINT64_MAX : sweep->settled_clock);
-    if (!rt_list_is_empty(&keeper->cascading)) return;
+    if (!rt_list_is_empty(&writer->cascading)) return;
     synced_removals_add(sweep, &model->orphans);
     synced_removals_add(sweep, &model->discarded);
 }
@@ -59,14 +59,14 @@ static bool has_work(const struct amqp_model *model) {
              rt_list_is_empty(&model->discarded));
 }
 
-void amqp_sweep_run(struct amqp_keeper *keeper) {
-    struct amqp_sweep *sweep = &keeper->sweep;
-    if (!sweep->is_wanted || sweep->plan.count || sweep->ticket > keeper->ticket_done) return;
-    if (!has_work(&keeper->vhost->model)) return sweep_end(keeper);
+void amqp_sweep_run(struct amqp_writer *writer) {
+    struct amqp_sweep *sweep = &writer->sweep;
+    if (!sweep->is_wanted || sweep->plan.count || sweep->ticket > writer->ticket_done) return;
+    if (!has_work(&writer->vhost->model)) return sweep_end(writer);
     sweep->settled_clock = sweep->ticket_clock;
-    sweep_plan(keeper);
+    sweep_plan(writer);
     sweep->write = (struct broker_folder_write){sweep->plan.edits, sweep->plan.count, on_written};
-    if (sweep->plan.count && broker_folder_write_start(keeper->folder, &sweep->write)) return;
+    if (sweep->plan.count && broker_folder_write_start(writer->folder, &sweep->write)) return;
     amqp_plan_fini(&sweep->plan);
-    sweep_sync(keeper);
+    sweep_sync(writer);
 }

@@ -1,6 +1,6 @@
 #include <assert.h>
 
-#include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/listeners/amqp/topology/writer.h"
 #include "broker/service/rpc/remote.h"
 #include "runtime/machine.h"
 
@@ -11,26 +11,26 @@ static void on_join_refused(struct rt_task *task) {
 }
 
 // Runs on the first loop, for another loop's vhost.
-static void keeper_join(struct rt_task *task) {
+static void writer_join(struct rt_task *task) {
     struct amqp_vhost *vhost = rt_container_of(task, struct amqp_vhost, join);
     struct amqp_server *first = vhost->server->all;
     if (first->topology->is_stopping) {
         rt_task_init(task, on_join_refused, "amqp.join_refused");
         return rt_post(vhost->server->loop, task);
     }
-    struct amqp_keeper *keeper = amqp_keeper_ensure(first, vhost->model.space)->keeper;
-    struct amqp_copy *copy = &keeper->copies[vhost->server->service->index];
+    struct amqp_writer *writer = amqp_writer_ensure(first, vhost->model.space)->writer;
+    struct amqp_copy *copy = &writer->copies[vhost->server->service->index];
     assert(!copy->vhost);
     copy->vhost = vhost;
-    amqp_keeper_step_soon(keeper);
+    amqp_writer_step_soon(writer);
 }
 
 static struct amqp_vhost *vhost_start(struct amqp_server *server, struct rt_bytes space) {
     rt_err refusal = server->topology->is_stopping ? RT_ECANCELED : RT_OK;
     if (space.size > BROKER_NAME_MAX || !amqp_namespace_is_valid(space)) refusal = RT_ENOTFOUND;
-    if (!refusal && server == server->all) return amqp_keeper_ensure(server, space);
+    if (!refusal && server == server->all) return amqp_writer_ensure(server, space);
     struct amqp_vhost *vhost = amqp_vhost_new(server, space);
-    rt_task_init(&vhost->join, keeper_join, "amqp.join");
+    rt_task_init(&vhost->join, writer_join, "amqp.join");
     if (refusal)
         amqp_vhost_end(vhost, refusal);
     else
@@ -114,7 +114,7 @@ void amqp_topology_stop(struct amqp_server *server, struct rt_task *stopped) {
     if (server == server->all) {
         amqp_walk_stop(server);
         amqp_travel_stop(server);
-        while (topology->vhosts) amqp_keeper_end(topology->vhosts->keeper, RT_ECANCELED);
+        while (topology->vhosts) amqp_writer_end(topology->vhosts->writer, RT_ECANCELED);
     }
     amqp_topology_unref(server);
 }

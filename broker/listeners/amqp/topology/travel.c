@@ -1,8 +1,8 @@
 // The definition kind that replicates a vhost's records between clusters, and the report of queues
 // that are not replicated. An operation opens and syncs the vhost if the worker has none.
 #include "broker/listeners/amqp/topology/arrivals.h"
-#include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/listeners/amqp/topology/limits.h"
+#include "broker/listeners/amqp/topology/writer.h"
 
 enum { CHANGES_MAX = 3 };  // for one arrival; more mean that clients work against it
 
@@ -155,8 +155,8 @@ static void definition_apply(struct worker *self) {
 // THE LIFE OF A WORKER
 
 static void vhost_close(struct worker *self) {
-    struct amqp_keeper *keeper = self->hold.vhost ? self->hold.vhost->keeper : NULL;
-    if (keeper && keeper->watch == &self->watch) keeper->watch = NULL;
+    struct amqp_writer *writer = self->hold.vhost ? self->hold.vhost->writer : NULL;
+    if (writer && writer->watch == &self->watch) writer->watch = NULL;
     amqp_vhost_sync_abandon(&self->sync);
     amqp_vhost_close(&self->hold);
     self->is_synced = false;
@@ -171,8 +171,8 @@ static void vhost_fail(struct worker *self) {
 
 static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct worker *self = rt_container_of(sync, struct worker, sync);
-    if (err || !self->hold.vhost->keeper) return vhost_fail(self);
-    self->hold.vhost->keeper->watch = &self->watch;
+    if (err || !self->hold.vhost->writer) return vhost_fail(self);
+    self->hold.vhost->writer->watch = &self->watch;
     self->is_synced = true;
     worker_resume(self);
 }
@@ -258,7 +258,7 @@ static void gaps_report(struct broker_gap_source *source, struct broker_gap_repo
         for (const struct amqp_queue_item *item = vhost->model.queues; item;
              item = item->by_name.next) {
             if (item->queue.broker.size &&
-                rt_bytes_equal(item->queue.broker, rt_buf_bytes(&vhost->keeper->broker)))
+                rt_bytes_equal(item->queue.broker, rt_buf_bytes(&vhost->writer->broker)))
                 report->add(report, &(struct broker_gap){.kind = BROKER_GAP_MEMORY_QUEUE,
                                                          .space = vhost->model.space,
                                                          .subject = item->queue.address.name,

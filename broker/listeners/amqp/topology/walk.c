@@ -4,7 +4,7 @@
 // loop, to start the queue or discard the topic, so no leader is needed. Other stored queues are
 // visited less often and started if they have messages, so that they have metrics after a restart
 // or a move.
-#include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/listeners/amqp/topology/writer.h"
 #include "broker/service/backlogs/probe.h"
 #include "broker/service/survey.h"
 #include "runtime/tick.h"
@@ -80,8 +80,8 @@ static void tombstone_record_outcome(const struct visit *visit) {
     rt_list_remove(&item->link);
     rt_list_push_back(visit->err ? &vhost->model.tombstones : &vhost->model.discarded, &item->link);
     if (visit->err) return;
-    vhost->keeper->sweep.is_wanted = true;
-    amqp_keeper_step_soon(vhost->keeper);
+    vhost->writer->sweep.is_wanted = true;
+    amqp_writer_step_soon(vhost->writer);
 }
 
 static void visit_end(struct visit *visit) {
@@ -206,10 +206,10 @@ static void batch_begin(struct amqp_walk *walk) {
 // ROUNDS
 
 // An exclusive queue was started by its connection, and ends with it.
-static bool needs_visit(const struct amqp_keeper *keeper,
+static bool needs_visit(const struct amqp_writer *writer,
                         const struct amqp_queue_definition *queue) {
     return !queue->is_exclusive && amqp_queue_has_timers(queue) &&
-           (queue->topic.size || rt_bytes_equal(queue->broker, rt_buf_bytes(&keeper->broker)));
+           (queue->topic.size || rt_bytes_equal(queue->broker, rt_buf_bytes(&writer->broker)));
 }
 
 static bool gets_metrics(struct amqp_walk *walk, const struct amqp_queue_definition *queue) {
@@ -218,28 +218,28 @@ static bool gets_metrics(struct amqp_walk *walk, const struct amqp_queue_definit
 }
 
 // A new tombstone waits for a round, since the queue's engine is probably deleting the topic.
-static void vhost_walk(struct amqp_walk *walk, struct amqp_keeper *keeper) {
-    const struct amqp_model *model = &keeper->vhost->model;
-    bool meters = keeper->walks++ % ROUNDS_PER_METERING == 0;
+static void vhost_walk(struct amqp_walk *walk, struct amqp_writer *writer) {
+    const struct amqp_model *model = &writer->vhost->model;
+    bool meters = writer->walks++ % ROUNDS_PER_METERING == 0;
     for (struct amqp_queue_item *item = model->queues; item; item = item->by_name.next) {
         bool is_metered = gets_metrics(walk, &item->queue) && meters;
-        bool has_timers = needs_visit(keeper, &item->queue);
+        bool has_timers = needs_visit(writer, &item->queue);
         if (has_timers || is_metered) visit_enqueue(walk, item, !has_timers);
     }
     rt_list_each (node, &model->tombstones) {
         struct amqp_queue_item *item = rt_container_of(node, struct amqp_queue_item, item.link);
         if (walk->discard_count == DISCARDS_MAX) break;
-        if (!item->is_discarding && item->item.seen_at <= keeper->walked_clock)
+        if (!item->is_discarding && item->item.seen_at <= writer->walked_clock)
             visit_enqueue(walk, item, false);
     }
-    keeper->walked_clock = model->clock;
-    keeper->sweep.is_wanted = true;
-    amqp_keeper_step_soon(keeper);
+    writer->walked_clock = model->clock;
+    writer->sweep.is_wanted = true;
+    amqp_writer_step_soon(writer);
 }
 
 static void on_found(struct broker_folder_list *list, struct rt_bytes space) {
     const struct amqp_walk *walk = rt_container_of(list, struct amqp_walk, list);
-    if (amqp_namespace_is_valid(space)) amqp_keeper_ensure(walk->server, space);
+    if (amqp_namespace_is_valid(space)) amqp_writer_ensure(walk->server, space);
 }
 
 static void on_listed(struct broker_folder_list *list, rt_err err) {
@@ -253,7 +253,7 @@ static void round_begin(struct amqp_walk *walk) {
     if (walk->rounds_to_list) walk->rounds_to_list--;
     walk->metered = 0;
     for (struct amqp_vhost *vhost = NULL; (vhost = amqp_vhost_next(server, vhost)) != NULL;)
-        vhost_walk(walk, vhost->keeper);
+        vhost_walk(walk, vhost->writer);
 }
 
 static void on_timer(struct rt_timer *timer) {

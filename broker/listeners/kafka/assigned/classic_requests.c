@@ -1,10 +1,10 @@
 #include "broker/listeners/kafka/assigned/classic_requests.h"
 
 #include "broker/listeners/kafka/assigned/conversion.h"
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 
 static struct kafka_roster *roster_of(const struct kafka_group_call *call) {
-    return &((struct kafka_keeper *)call->group->state)->roster;
+    return &((struct kafka_group_state *)call->group->state)->roster;
 }
 
 static int16_t member_identify(const struct kafka_roster *roster, struct rt_bytes id,
@@ -115,7 +115,7 @@ static void join_group_serve(struct kafka_group_call *call) {
         .session_timeout_ms = body->session_timeout_ms,
         .protocols = protocols,
         .protocol_count = body->protocols_count};
-    kafka_keeper_queue_heartbeat(call, &self->beat);
+    kafka_group_state_queue_heartbeat(call, &self->beat);
 }
 
 // SYNCGROUP AND HEARTBEAT
@@ -193,7 +193,7 @@ static void leave_group_serve(struct kafka_group_call *call) {
             removal_add(&removals, call, asked->member_id, asked->group_instance_id)};
     }
     if (!removals.count) return kafka_group_call_end(call);
-    kafka_keeper_remove_members(call, removals.records, removals.count);
+    kafka_group_state_remove_members(call, removals.records, removals.count);
 }
 
 const struct kafka_classic_calls kafka_consumer_classic_calls = {.join = join_group_serve,
@@ -201,4 +201,4 @@ const struct kafka_classic_calls kafka_consumer_classic_calls = {.join = join_gr
                                                                  .heartbeat = heartbeat_serve,
                                                                  .leave = leave_group_serve,
                                                                  .withdraw_join =
-                                                                     kafka_keeper_withdraw};
+                                                                     kafka_group_state_withdraw};

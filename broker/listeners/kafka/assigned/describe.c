@@ -1,7 +1,7 @@
 // Both types are described as consumer groups, and share groups are converted at the end.
 #include "broker/listeners/kafka/assigned/describe.h"
 
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 #include "broker/listeners/kafka/assigned/plan.h"
 #include "broker/listeners/kafka/assigned/topic_access.h"
 #include "broker/listeners/kafka/core/memory.h"
@@ -99,7 +99,7 @@ static void group_describe(struct kafka_group_call *call) {
     struct rt_arena *arena = &call->request->arena;
     if (!call->group->kind || call->group->kind->type != self->type)
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
-    const struct kafka_roster *roster = &((struct kafka_keeper *)call->group->state)->roster;
+    const struct kafka_roster *roster = &((struct kafka_group_state *)call->group->state)->roster;
     if (roster->unknown_topics && !roster->digest)
         return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     int16_t error = kafka_request_grow_memory(call->request, kafka_roster_memory(roster));
@@ -107,7 +107,7 @@ static void group_describe(struct kafka_group_call *call) {
     struct proto_kafka_consumer_group_describe_response_group *out = &self->groups[call->index];
     const char *assignor = roster->uses_range ? KAFKA_ASSIGNOR_RANGE : KAFKA_ASSIGNOR_UNIFORM;
     out->group_id = self->names.items[call->index];
-    out->group_state = rt_bytes_of(kafka_keeper_summarize(call->group).state);
+    out->group_state = rt_bytes_of(kafka_group_state_summarize(call->group).state);
     out->group_epoch = out->assignment_epoch = roster->epoch.number;
     out->assignor_name = rt_bytes_of(roster->is_shared ? "simple" : assignor);
     kafka_roster_describe_members(roster, out, &self->topics[call->index], arena);

@@ -69,7 +69,7 @@ static void heartbeat_submit(struct kafka_group_call *call) {
     if (error == PROTO_KAFKA_GROUP_ID_NOT_FOUND)
         self->message = "The group has another type. No group changes to or from a share group.";
     if (error) return kafka_group_call_fail(call, error);
-    kafka_keeper_queue_heartbeat(call, &self->call);
+    kafka_group_state_queue_heartbeat(call, &self->call);
 }
 
 static void group_call_fail(struct kafka_request *request, size_t index, int16_t error) {

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/kafka/groups/calls.h"
 
-// `kind` is the group kind of the request's API. Its groups' state is a struct kafka_keeper.
+// `kind` is the group kind of the request's API. Its groups' state is a struct kafka_group_state.
 void kafka_assigned_heartbeat_handle(struct kafka_request *request,
                                      const struct coord_group_kind *kind);
 

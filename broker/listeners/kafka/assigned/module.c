@@ -3,19 +3,19 @@
 #include "broker/listeners/kafka/assigned/classic_requests.h"
 #include "broker/listeners/kafka/assigned/configs.h"
 #include "broker/listeners/kafka/assigned/describe.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 #include "broker/listeners/kafka/assigned/heartbeat.h"
-#include "broker/listeners/kafka/assigned/keeper.h"
 #include "broker/listeners/kafka/groups/offsets_topic/log.h"
 #include "proto/kafka/assigned.h"
 
 enum { FIRST_COMMIT_WITH_EPOCH = 9 };
 
 static const struct kafka_roster *roster_of(const struct coord_group *group) {
-    return &((const struct kafka_keeper *)group->state)->roster;
+    return &((const struct kafka_group_state *)group->state)->roster;
 }
 
 static void *group_open(struct coord_group *group) {
-    return kafka_keeper_new(group, false);
+    return kafka_group_state_new(group, false);
 }
 
 // A commit may race with the heartbeat that raises the epoch. That is harmless unless the member
@@ -117,10 +117,10 @@ static const struct coord_group_kind kind = {.type = KAFKA_GROUP_CONSUMER,
                                              .name = "consumer",
                                              .has_offsets = true,
                                              .open = group_open,
-                                             .apply = kafka_keeper_apply,
-                                             .start = kafka_keeper_start,
-                                             .close = kafka_keeper_close,
-                                             .summarize = kafka_keeper_summarize,
+                                             .apply = kafka_group_state_apply,
+                                             .start = kafka_group_state_start,
+                                             .close = kafka_group_state_close,
+                                             .summarize = kafka_group_state_summarize,
                                              .subscribes_to = group_subscribes_to,
                                              .list_assigned = group_list_assigned,
                                              .calls = &calls};

@@ -33,7 +33,7 @@ void kafka_upgrade_look_up_topics(struct kafka_upgrade *upgrade, struct kafka_re
 
 static void on_converted(struct broker_machine_write *write, const struct broker_refusal *refusal) {
     struct kafka_upgrade *self = rt_container_of(write, struct kafka_upgrade, write);
-    if (!refusal) return kafka_keeper_queue_heartbeat(self->call, self->beat);
+    if (!refusal) return kafka_group_state_queue_heartbeat(self->call, self->beat);
     if (kafka_classic_of(self->call->group)) kafka_classic_pause(self->call->group, false);
     kafka_group_call_fail(self->call, kafka_coordinator_error(refusal, NULL));
 }

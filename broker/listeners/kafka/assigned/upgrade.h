@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_UPGRADE_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_UPGRADE_H
 
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 
 // In the arena of the heartbeat's request.
 struct kafka_upgrade {

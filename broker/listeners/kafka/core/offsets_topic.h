@@ -15,8 +15,8 @@
 struct kafka_offsets_read {
     struct rt_bytes space;
     uint32_t partition;
-    struct broker_offset_question question;  // of ListOffsets or OffsetForLeaderEpoch
-    bool fetches;  // in place of a question: the records from the offset `question.value` on
+    struct broker_offset_request access_query;  // of ListOffsets or OffsetForLeaderEpoch
+    bool fetches;  // in place of a request: the records from the offset `question.value` on
     size_t bytes_max;
     bool takes_large_record;  // the first one may exceed `bytes_max`
     // Runs once, in a later turn, with Kafka's error or 0.

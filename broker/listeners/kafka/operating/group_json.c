@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/operating/group_json.h"
 
 #include "broker/listeners/kafka/assigned/describe.h"
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 #include "broker/listeners/kafka/groups/classic/kind.h"
 #include "broker/listeners/kafka/groups/classic/record.h"
 #include "broker/service/groups/coordinator.h"
@@ -102,7 +102,7 @@ json_t *kafka_group_json(struct coord_group *group, size_t *room) {
     if (classic)
         classic_members_add(&view, classic, summary.protocol_type);
     else if (group->kind)
-        roster_add(&view, &((const struct kafka_keeper *)group->state)->roster);
+        roster_add(&view, &((const struct kafka_group_state *)group->state)->roster);
     *room = view.room;
     return json_pack("{s:o, s:s, s:s, s:o, s:o, s:o}", "name", text_json(group->name), "type",
                      group->kind ? group->kind->name : kafka_classic_kind.name, "state",

@@ -2,7 +2,7 @@
 
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/groups/group.h"
-#include "broker/listeners/kafka/operating/questions.h"
+#include "broker/listeners/kafka/operating/requests.h"
 
 enum { ROUND_MS = 15000, REQUESTS_MAX = 16 };
 

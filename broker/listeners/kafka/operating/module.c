@@ -4,7 +4,7 @@
 
 #include "broker/listeners/kafka/operating/listing.h"
 #include "broker/listeners/kafka/operating/operations.h"
-#include "broker/listeners/kafka/operating/questions.h"
+#include "broker/listeners/kafka/operating/requests.h"
 
 struct operating {
     struct broker_operator_door door;

@@ -85,7 +85,7 @@ void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then) {
 
 // OFFSETS
 
-enum { NO_QUESTION = INT32_MIN };  // a timestamp that brokers refuse, for a row without a commit
+enum { NO_REQUEST = INT32_MIN };  // a timestamp that brokers refuse, for a row without a commit
 
 static void offset_request_build(struct kafka_job *job, size_t index, void *body,
                                  struct broker_remote_call *call, struct rt_arena *arena) {
@@ -98,7 +98,7 @@ static void offset_request_build(struct kafka_job *job, size_t index, void *body
     request->topics->partitions = PROTO_KAFKA_NEW(arena, list_offsets_request_partition, 1);
     request->topics->partitions->partition_index = (int32_t)kafka_row_number(row, "partition");
     int64_t from = job->timestamp == KAFKA_LAG_FROM ? kafka_row_number(row, "offset") : 0;
-    request->topics->partitions->timestamp = from < 0 ? NO_QUESTION : job->timestamp + from;
+    request->topics->partitions->timestamp = from < 0 ? NO_REQUEST : job->timestamp + from;
     call->topic = job->owners[index];
 }
 

@@ -7,7 +7,7 @@
 enum { CONCURRENCY = 16 };
 
 // clang-format off
-PROTO_KAFKA_RECORD(stop_question,
+PROTO_KAFKA_RECORD(stop_request,
     (string, group),
     (boolean, resets),
     (boolean, deletes),
@@ -40,14 +40,15 @@ static void lease_request_serve(struct broker_remote_request *request) {
     if (!request->topic->is_persistent)
         return kafka_query_refuse(request, BROKER_REASON_TOPIC_NAME, "The topic is not persistent");
     struct rt_arena arena = {0};
-    const struct stop_question *question = kafka_query_read(request, &stop_question_table, &arena);
-    if (question) {
+    const struct stop_request *access_query =
+        kafka_query_read(request, &stop_request_table, &arena);
+    if (access_query) {
         struct broker_lease_order order = {
-            .act = question->resets ? BROKER_LEASE_RESET : BROKER_LEASE_DESCRIBE,
-            .subscription = kafka_share_subscription(question->group, &arena),
-            .born_ms = question->born_ms,
-            .start.value = question->offset};
-        if (question->deletes) order.act = BROKER_LEASE_DELETE;
+            .act = access_query->resets ? BROKER_LEASE_RESET : BROKER_LEASE_DESCRIBE,
+            .subscription = kafka_share_subscription(access_query->group, &arena),
+            .born_ms = access_query->born_ms,
+            .start.value = access_query->offset};
+        if (access_query->deletes) order.act = BROKER_LEASE_DELETE;
         struct serving *self = RT_NEW(struct serving);
         *self = (struct serving){.call.done = on_served, .request = request};
         broker_lease_call_start(request->service, request->topic, &order, &self->call);
@@ -73,13 +74,13 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     const struct kafka_fanout *self = rt_container_of(fan_out, struct kafka_fanout, fan_out);
     const struct kafka_fanout_target *target = &self->targets[index];
     if (self->is_undecided) return false;
-    const struct stop_question question = {self->group, self->act == BROKER_LEASE_RESET,
-                                           self->act == BROKER_LEASE_DELETE, target->stop->offset,
-                                           self->born_ms};
+    const struct stop_request access_query = {self->group, self->act == BROKER_LEASE_RESET,
+                                              self->act == BROKER_LEASE_DELETE,
+                                              target->stop->offset, self->born_ms};
     call->handler = HANDLER;
     call->topic =
         kafka_topic_partition_name(target->topic, (uint32_t)target->stop->partition, scratch).full;
-    call->bytes = kafka_query_encode(&stop_question_table, &question, scratch);
+    call->bytes = kafka_query_encode(&stop_request_table, &access_query, scratch);
     return true;
 }
 
@@ -133,7 +134,7 @@ static void on_topics_found(struct kafka_lookup *lookup) {
     }
     self->targets = rt_arena_zero(self->arena, stop_count, sizeof(*self->targets));
     self->fan_out = (struct broker_fan_out){.concurrency = CONCURRENCY,
-                                            .retry_ms = KAFKA_QUESTION_TIMEOUT_MS,
+                                            .retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
                                             .prepare = call_prepare,
                                             .answered = on_answered,
                                             .done = on_all_answered};

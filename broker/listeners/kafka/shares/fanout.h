@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_FANOUT_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_FANOUT_H
 
-#include "broker/listeners/kafka/assigned/questions.h"
+#include "broker/listeners/kafka/assigned/requests.h"
 #include "broker/listeners/kafka/topics/directory.h"
 #include "broker/service/leases/leases.h"
 #include "broker/service/rpc/fan_out.h"

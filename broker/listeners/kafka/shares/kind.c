@@ -1,7 +1,7 @@
 // A topic is recorded before its first subscription is made, and until its last one is deleted.
 #include "broker/listeners/kafka/shares/kind.h"
 
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 
 // It lives in the arena of its request.
 struct kafka_share_change {
@@ -11,14 +11,14 @@ struct kafka_share_change {
     bool deletes_group;
 };
 
-static struct kafka_keeper *keeper_of(const struct kafka_group_call *call) {
+static struct kafka_group_state *group_state_of(const struct kafka_group_call *call) {
     return call->group->state;
 }
 
 struct kafka_fanout_topic *kafka_share_group_topics(const struct coord_group *group, size_t *count,
                                                     struct rt_arena *arena) {
-    const struct kafka_keeper *keeper = group->state;
-    struct kafka_name_set names = kafka_roster_used_topics(&keeper->roster, arena);
+    const struct kafka_group_state *group_state = group->state;
+    struct kafka_name_set names = kafka_roster_used_topics(&group_state->roster, arena);
     struct kafka_fanout_topic *topics = rt_arena_zero(arena, names.items_count, sizeof(*topics));
     for (size_t i = 0; i < names.items_count; i++) topics[i].name = names.items[i];
     *count = names.items_count;
@@ -28,7 +28,7 @@ struct kafka_fanout_topic *kafka_share_group_topics(const struct coord_group *gr
 // CHANGES
 
 static void change_end(struct kafka_share_change *self, int16_t error) {
-    keeper_of(self->call)->change = NULL;
+    group_state_of(self->call)->change = NULL;
     coord_group_drop(self->call->group);
     if (self->deletes_group && !error) return kafka_group_call_delete(self->call);
     kafka_group_call_fail(self->call, error);
@@ -53,10 +53,10 @@ static void topics_record(struct kafka_share_change *self, bool are_used) {
     struct broker_record *records =
         rt_arena_zero(fanout->arena, fanout->topic_count + 1, sizeof(*records));
     const struct kafka_name_set used =
-        kafka_roster_used_topics(&keeper_of(self->call)->roster, fanout->arena);
+        kafka_roster_used_topics(&group_state_of(self->call)->roster, fanout->arena);
     size_t count = 0, size = 0;
     records[count++] =
-        kafka_roster_epoch_record(keeper_of(self->call)->roster.epoch, fanout->arena);
+        kafka_roster_epoch_record(group_state_of(self->call)->roster.epoch, fanout->arena);
     for (size_t i = 0; i < fanout->topic_count; i++) {
         const struct kafka_fanout_topic *topic = &fanout->topics[i];
         if (are_used ? topic->error || kafka_name_set_has(used, topic->name) : has_failed(topic))
@@ -85,13 +85,14 @@ static void on_fanout_done(struct kafka_fanout *fanout) {
 
 static void change_start(struct kafka_group_call *call, enum broker_lease_act act,
                          struct kafka_fanout_topic *topics, size_t count, bool deletes_group) {
-    struct kafka_keeper *keeper = keeper_of(call);
+    struct kafka_group_state *group_state = group_state_of(call);
     struct coord_group *group = call->group;
-    if (keeper->roster.members) return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
-    if (keeper->change)
+    if (group_state->roster.members)
+        return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
+    if (group_state->change)
         return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     struct rt_arena *arena = &call->request->arena;
-    struct kafka_share_change *self = keeper->change = rt_arena_zero(arena, 1, sizeof(*self));
+    struct kafka_share_change *self = group_state->change = rt_arena_zero(arena, 1, sizeof(*self));
     self->call = call;
     self->deletes_group = deletes_group;
     self->fanout = (struct kafka_fanout){.server = kafka_server_of(group),
@@ -120,19 +121,19 @@ void kafka_share_group_change(struct kafka_group_call *call, enum broker_lease_a
 // THE KIND
 
 static void *group_open(struct coord_group *group) {
-    return kafka_keeper_new(group, true);
+    return kafka_group_state_new(group, true);
 }
 
 static void group_close(struct coord_group *group) {
-    struct kafka_keeper *keeper = group->state;
-    if (keeper->change) kafka_fanout_abandon(&keeper->change->fanout);
-    kafka_keeper_close(group);
+    struct kafka_group_state *group_state = group->state;
+    if (group_state->change) kafka_fanout_abandon(&group_state->change->fanout);
+    kafka_group_state_close(group);
 }
 
 static void topics_list(const struct coord_group *group, struct rt_buf *names,
                         struct rt_arena *arena) {
-    const struct kafka_keeper *keeper = group->state;
-    struct kafka_name_set used = kafka_roster_used_topics(&keeper->roster, arena);
+    const struct kafka_group_state *group_state = group->state;
+    struct kafka_name_set used = kafka_roster_used_topics(&group_state->roster, arena);
     rt_buf_append(names, RT_BYTES(used.items, used.items_count * sizeof(*used.items)));
 }
 
@@ -148,9 +149,9 @@ static const struct kafka_kind_calls calls = {.prepare_deletion = deletion_prepa
 const struct coord_group_kind kafka_share_group_kind = {.type = KAFKA_GROUP_SHARE,
                                                         .name = "share",
                                                         .open = group_open,
-                                                        .apply = kafka_keeper_apply,
-                                                        .start = kafka_keeper_start,
+                                                        .apply = kafka_group_state_apply,
+                                                        .start = kafka_group_state_start,
                                                         .close = group_close,
-                                                        .summarize = kafka_keeper_summarize,
+                                                        .summarize = kafka_group_state_summarize,
                                                         .list_topics = topics_list,
                                                         .calls = &calls};

@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/shares/terms.h"
 
 #include "broker/listeners/kafka/assigned/config_values.h"
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 #include "broker/names/internal_clients.h"
 
 #define HANDLER "kafka.share-terms"
@@ -33,9 +33,10 @@ static void terms_query_serve(struct broker_remote_request *request) {
         .reads_committed = kafka_group_setting(group, KAFKA_SHARE_READS_COMMITTED),
         .start = kafka_group_setting(group, KAFKA_SHARE_START),
         .born_ms = coord_group_born_ms(group)};
-    const struct kafka_keeper *keeper =
+    const struct kafka_group_state *group_state =
         group->kind && group->kind->type == KAFKA_GROUP_SHARE ? group->state : NULL;
-    if (keeper && !keeper->change) terms.topics = kafka_roster_used_topics(&keeper->roster, &arena);
+    if (group_state && !group_state->change)
+        terms.topics = kafka_roster_used_topics(&group_state->roster, &arena);
     kafka_query_answer(request, &kafka_share_terms_table, &terms);
     rt_arena_fini(&arena);
 }
@@ -60,16 +61,16 @@ static void terms_cache(struct kafka_share_conn *conn, struct rt_bytes group,
 }
 
 // While the coordinator is unreachable, the cached terms stay in force.
-static void on_answered(struct kafka_question *question, const struct broker_refusal *refusal,
+static void on_answered(struct kafka_query *access_query, const struct broker_refusal *refusal,
                         const void *answer) {
     struct kafka_share_terms_query *query =
-        rt_container_of(question, struct kafka_share_terms_query, question);
+        rt_container_of(access_query, struct kafka_share_terms_query, access_query);
     struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
     struct rt_account *account = broker_principal_account(&query->request->conn->principal);
     if (!refusal) terms_cache(conn, query->group, answer);
-    rt_charge_set(&conn->terms_charge, rt_state_budget(question->server->loop, account),
+    rt_charge_set(&conn->terms_charge, rt_state_budget(access_query->server->loop, account),
                   conn->terms_arena.used_bytes);
-    conn->terms_ns = rt_loop_now(question->server->loop);
+    conn->terms_ns = rt_loop_now(access_query->server->loop);
     query->done(query->request, conn->terms);
 }
 
@@ -87,14 +88,14 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
     struct kafka_share_conn *conn = kafka_share_conn_of(request->conn);
     if (!rt_bytes_equal(conn->terms_group, query->group)) conn->terms = NULL;
     if (cached_terms_suffice(conn, query)) return query->done(request, conn->terms);
-    query->question = (struct kafka_question){
-        .server = request->server,
-        .call.remote = {.handler = HANDLER,
-                        .key =
-                            coord_group_key(request->conn->space, query->group, &request->arena)},
-        .answer_table = &kafka_share_terms_table,
-        .arena = &request->arena,
-        .call.retry_ms = conn->terms ? 0 : TIMEOUT_MS,
-        .done = on_answered};
-    kafka_query_send(&query->question, NULL, NULL);
+    query->access_query =
+        (struct kafka_query){.server = request->server,
+                             .call.remote = {.handler = HANDLER,
+                                             .key = coord_group_key(request->conn->space,
+                                                                    query->group, &request->arena)},
+                             .answer_table = &kafka_share_terms_table,
+                             .arena = &request->arena,
+                             .call.retry_ms = conn->terms ? 0 : TIMEOUT_MS,
+                             .done = on_answered};
+    kafka_query_send(&query->access_query, NULL, NULL);
 }

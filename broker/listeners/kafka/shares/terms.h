@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_TERMS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_TERMS_H
 
-#include "broker/listeners/kafka/assigned/questions.h"
+#include "broker/listeners/kafka/assigned/requests.h"
 #include "broker/listeners/kafka/shares/sessions.h"
 
 // clang-format off
@@ -31,7 +31,7 @@ struct kafka_share_terms_query {
     // Runs now or later. `terms` lives as long as the request, and is NULL if they are not known.
     void (*done)(struct kafka_request *request, const struct kafka_share_terms *terms);
 
-    struct kafka_question question;  // private
+    struct kafka_query access_query;  // private
 };
 void kafka_share_terms_find(struct kafka_share_terms_query *query);
 

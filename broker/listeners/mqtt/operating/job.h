@@ -7,7 +7,7 @@
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/feed/catch_up.h"
 #include "broker/listeners/mqtt/operating/ends.h"
-#include "broker/listeners/mqtt/operating/questions.h"
+#include "broker/listeners/mqtt/operating/requests.h"
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/service/documents/edit.h"
 #include "broker/service/manage/steps.h"
@@ -24,7 +24,7 @@ struct mqtt_job {
     struct broker_operator_call *call;
     struct rt_bytes space;  // empty: the whole cluster
     struct rt_arena arena;
-    json_t *question;  // for shards: the call's arguments, and what the operation adds
+    json_t *access_query;  // for shards: the call's arguments, and what the operation adds
     json_t *answers;   // of the shards that were asked last; one that gave none has {"failure"}
     json_t *result;    // the operation's own, like `state`
     void *state;
@@ -38,7 +38,7 @@ struct mqtt_job {
     mqtt_job_fn *next;  // private from here
     struct broker_fan_out shards;
     uint32_t first_placement;
-    struct rt_bytes printed_question;
+    struct rt_bytes printed_request;
     bool needs_answer;
 };
 

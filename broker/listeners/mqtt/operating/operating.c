@@ -42,7 +42,7 @@ static void operation_dispatch(struct broker_operator_door *door,
 }
 
 void mqtt_operating_open(struct mqtt_server *server) {
-    const struct broker_remote_handler handler = {.name = MQTT_QUESTIONS_HANDLER,
+    const struct broker_remote_handler handler = {.name = MQTT_REQUESTS_HANDLER,
                                                   .machines = server->shards->machines,
                                                   .run = mqtt_query_answer};
     struct mqtt_operating *self = server->operating = RT_NEW(struct mqtt_operating);

@@ -1,7 +1,7 @@
 // Serves another shard's requests: waits for the feed, selects messages, loads them, and replies.
 // The reply does not wait for the log, since the feed offers a message again if its record is lost.
 #include "broker/listeners/mqtt/retained/internal.h"
-#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/listeners/mqtt/retained/requests.h"
 #include "broker/service/rpc/remote_wire.h"
 
 enum { ANSWER_BYTES = 1 << 20, ANSWER_COPIES = 2, TAG_EPOCH_SHIFT = 44 };
@@ -10,7 +10,7 @@ enum { ANSWER_BYTES = 1 << 20, ANSWER_COPIES = 2, TAG_EPOCH_SHIFT = 44 };
 enum { MEMORY_POLL_MS = 5 };
 
 struct item {
-    struct mqtt_retained_question question;
+    struct mqtt_retained_request query;
     struct mqtt_retained_reply reply;
     size_t count;  // of its payloads
 };
@@ -71,8 +71,7 @@ static void answer_send(struct mqtt_payload_load *load) {
     struct rt_writer w = rt_writer_into(&answer);
     size_t next = 0;
     for (const struct item *item = self->items; item < self->items + self->selected; item++) {
-        struct window window = {item->reply.continues ? item->question.cut.size : 0,
-                                item->reply.size};
+        struct window window = {item->reply.continues ? item->query.cut.size : 0, item->reply.size};
         mqtt_retained_reply_write(&w, &item->reply);
         for (size_t i = 0; i < item->count; i++)
             window_write(&w, &window, mqtt_payload_bytes(shard, payloads_of(self)[next++]));
@@ -86,7 +85,7 @@ static void answer_send(struct mqtt_payload_load *load) {
 
 static void payload_select(struct answering *self, struct item *item,
                            struct mqtt_payload *payload) {
-    const struct mqtt_retained_cut *cut = &item->question.cut;
+    const struct mqtt_retained_cut *cut = &item->query.cut;
     // The tag includes the epoch, since the shard's next life may give a lost payload's number to
     // another one.
     uint64_t tag = (self->space->retained->shard->epoch << TAG_EPOCH_SHIFT) + payload->number;
@@ -105,16 +104,15 @@ static void payload_select(struct answering *self, struct item *item,
 
 static void item_select(struct answering *self, struct item *item,
                         struct mqtt_retained_search *search, uint64_t now_ms) {
-    const struct mqtt_retained_question *question = &item->question;
-    search->filter = question->filter;
-    search->next = mqtt_retained_from(search->index, question->from);
-    while (item->count < question->count_max && item->reply.size < MQTT_RETAINED_PAGE_BYTES &&
+    const struct mqtt_retained_request *query = &item->query;
+    search->filter = query->filter;
+    search->next = mqtt_retained_from(search->index, query->from);
+    while (item->count < query->count_max && item->reply.size < MQTT_RETAINED_PAGE_BYTES &&
            self->bytes < ANSWER_BYTES) {
         struct mqtt_retained_topic *topic = mqtt_retained_search_next(search);
         if (!topic) break;
         if (!mqtt_retained_is_live(topic, now_ms) ||
-            mqtt_positions_precede(question->subscribed, topic->value.source,
-                                   topic->value.position))
+            mqtt_positions_precede(query->subscribed, topic->value.source, topic->value.position))
             continue;
         payload_select(self, item, topic->value.payload);
         if (item->reply.cut.tag) search->next = topic;
@@ -157,9 +155,9 @@ static void positions_await(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, wait);
     struct mqtt_feed *feed = mqtt_feed_ensure(self->space->retained->shard, self->space->name);
     while (self->awaited < self->count) {
-        const struct rt_bytes positions = self->items[self->awaited].question.awaited;
+        const struct rt_bytes positions = self->items[self->awaited].query.awaited;
         while (self->awaited < self->count &&
-               rt_bytes_equal(self->items[self->awaited].question.awaited, positions))
+               rt_bytes_equal(self->items[self->awaited].query.awaited, positions))
             self->awaited++;
         if (!mqtt_feed_has_reached(feed, positions))
             return mqtt_feed_await_positions(feed, positions, wait, positions_await);
@@ -179,12 +177,12 @@ static void deadline_fire(struct rt_timer *timer) {
 // Returns NULL if the call is invalid.
 static struct answering *call_decode(struct mqtt_retained *retained, struct rt_bytes bytes) {
     struct rt_reader r = rt_reader_over(bytes);
-    if (rt_read_u8(&r) != MQTT_QUESTIONS_VERSION) return NULL;
+    if (rt_read_u8(&r) != MQTT_REQUESTS_VERSION) return NULL;
     const struct rt_bytes space = broker_sized_read(&r);
     uint64_t count = rt_read_varint(&r);
-    if (!count || count > MQTT_QUESTIONS_MAX) return NULL;
+    if (!count || count > MQTT_REQUESTS_MAX) return NULL;
     struct answering *self = rt_alloc_zero(1, sizeof(*self) + count * sizeof(self->items[0]));
-    while (self->count < count) self->items[self->count++].question = mqtt_retained_query_read(&r);
+    while (self->count < count) self->items[self->count++].query = mqtt_retained_query_read(&r);
     if (rt_reader_done(&r)) self->space = mqtt_retained_space_ensure(retained, space);
     if (self->space) return self;
     rt_free(self);
@@ -195,7 +193,7 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
     static const struct broker_refusal invalid = {
         BROKER_REASON_NOT_ALLOWED, "The call for retained messages is not understood"};
     struct mqtt_retained *retained = state;
-    if (request->bytes.size && request->bytes.data[0] == MQTT_QUESTION_OF_ROOM)
+    if (request->bytes.size && request->bytes.data[0] == MQTT_REQUEST_OF_ROOM)
         return mqtt_retained_capacity_serve(retained, request);
     struct answering *self = call_decode(retained, request->bytes);
     if (!self) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
@@ -203,7 +201,7 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
     rt_list_push_back(&retained->answerings, &self->link);
     rt_timer_init(&self->retry, retained->shard->loop, turn_await, "mqtt.retained_memory");
     rt_timer_init(&self->deadline, retained->shard->loop, deadline_fire, "mqtt.retained_deadline");
-    rt_timer_after(&self->deadline, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->deadline, MQTT_REQUESTS_TIMEOUT_MS * RT_NS_PER_MS);
     positions_await(&self->wait);
 }
 

@@ -3,17 +3,17 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/retained/internal.h"
-#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/listeners/mqtt/retained/requests.h"
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
-#include "runtime/digest/siphash.h"
 #include "runtime/backoff.h"
+#include "runtime/digest/siphash.h"
 
 enum { CALL_BYTES = 256 << 10 };
 
 struct mqtt_fetching {
     struct mqtt_retained_space *space;
-    struct mqtt_retained_fetch *fetch;  // NULL: it was cancelled while its question was asked
+    struct mqtt_retained_fetch *fetch;  // NULL: it was cancelled while its request was asked
     struct rt_list link, channel_link;
     uint64_t stamp;  // of the last arrival before `awaited`
     uint32_t shard, shard_end;
@@ -308,20 +308,20 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
 }
 
 // Returns their number.
-static size_t queries_write(struct mqtt_retained_channel *self, struct rt_buf *questions) {
-    struct rt_writer w = rt_writer_into(questions);
+static size_t queries_write(struct mqtt_retained_channel *self, struct rt_buf *requests) {
+    struct rt_writer w = rt_writer_into(requests);
     size_t count = 0;
-    for (; count < MQTT_QUESTIONS_MAX && w.written < CALL_BYTES; count++) {
+    for (; count < MQTT_REQUESTS_MAX && w.written < CALL_BYTES; count++) {
         struct mqtt_fetching *fetching = fetching_pop(&self->waiting);
         if (!fetching) break;
-        const struct mqtt_retained_question question = {
+        const struct mqtt_retained_request query = {
             .filter = rt_buf_bytes(&fetching->filter),
             .from = rt_buf_bytes(&fetching->from),
             .subscribed = rt_buf_bytes(&fetching->subscribed),
             .awaited = rt_buf_bytes(&fetching->awaited),
             .count_max = fetching->count_max - fetching->count,
             .cut = fetching->cut};
-        mqtt_retained_query_write(&w, &question);
+        mqtt_retained_query_write(&w, &query);
         fetching->is_asked = true;
         rt_list_push_back(&self->asked, &fetching->channel_link);
     }
@@ -337,13 +337,13 @@ static void channel_fire(struct rt_timer *timer) {
     if (!rt_list_is_empty(&self->asked)) return channel_fail(self);
     if (rt_list_is_empty(&self->waiting)) return channel_free(self);
     rt_buf_clear(&retained->scratch);
-    rt_write_u8(&w, MQTT_QUESTIONS_VERSION);
+    rt_write_u8(&w, MQTT_REQUESTS_VERSION);
     broker_sized_write(&w, self->space->name);
     rt_write_varint(&w, queries_write(self, &retained->scratch));
     rt_write_bytes(&w, rt_buf_bytes(&retained->scratch));
     self->call = (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_answer};
     mqtt_shard_call(retained->shard->shards, self->shard, MQTT_PART_RETAINED, &self->call);
-    rt_timer_after(timer, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, MQTT_REQUESTS_TIMEOUT_MS * RT_NS_PER_MS);
     rt_buf_fini(&bytes);
 }
 

@@ -46,13 +46,12 @@ bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space
                                  const struct mqtt_message *message);
 // Asks the topic's shard for capacity. `done` runs once, in a later callback, and the request is
 // gone then. A refusal is counted and logged. A shard that does not reply is asked until it does.
-struct mqtt_room_question *mqtt_retained_query_capacity(struct mqtt_shard *shard,
-                                                        struct rt_bytes space,
-                                                        struct rt_bytes topic,
-                                                        void (*done)(void *context, bool has_room),
-                                                        void *context);
+struct mqtt_room_request *mqtt_retained_query_capacity(struct mqtt_shard *shard,
+                                                       struct rt_bytes space, struct rt_bytes topic,
+                                                       void (*done)(void *context, bool has_room),
+                                                       void *context);
 // The caller's `close` must cancel its requests.
-void mqtt_capacity_query_cancel(struct mqtt_room_question *question);
+void mqtt_capacity_query_cancel(struct mqtt_room_request *query);
 
 // FOR OPERATORS, about the messages of this shard
 

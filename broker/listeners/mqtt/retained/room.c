@@ -7,14 +7,14 @@
 // New topics are also refused while the tenant has no memory left. Messages that are stored already
 // have been acknowledged, so they are retained nevertheless.
 //
-// A call has MQTT_QUESTION_OF_ROOM, the namespace and the topic. The answer has one byte that says
+// A call has MQTT_REQUEST_OF_ROOM, the namespace and the topic. The answer has one byte that says
 // whether there is room, and the allowance as a varint.
 #include "broker/listeners/mqtt/retained/internal.h"
-#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/listeners/mqtt/retained/requests.h"
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
-#include "runtime/log.h"
 #include "runtime/backoff.h"
+#include "runtime/log.h"
 
 enum {
     ALLOWANCES_DIVISOR = 4,  // all allowances together are this part of the free memory
@@ -130,7 +130,7 @@ void mqtt_retained_capacity_serve(struct mqtt_retained *retained,
     *self = (struct room_answer){.space = space, .request = request, .topic = topic};
     rt_list_push_back(&retained->room_answers, &self->link);
     rt_timer_init(&self->deadline, retained->shard->loop, answer_give_up, "mqtt.room_deadline");
-    rt_timer_after(&self->deadline, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->deadline, MQTT_REQUESTS_TIMEOUT_MS * RT_NS_PER_MS);
     mqtt_feed_barrier(mqtt_feed_ensure(retained->shard, name), &topic, 1, &self->barrier,
                       answer_send);
 }
@@ -142,7 +142,7 @@ void mqtt_retained_capacity_answers_fini(struct mqtt_retained *retained) {
 
 // THE SHARD OF THE DEVICE
 
-struct mqtt_room_question {
+struct mqtt_room_request {
     struct mqtt_retained_space *space;
     uint32_t placement;
     struct rt_buf bytes;
@@ -176,16 +176,16 @@ bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space
     return true;
 }
 
-void mqtt_capacity_query_cancel(struct mqtt_room_question *question) {
-    broker_remote_call_abandon(&question->call);
-    rt_timer_cancel(&question->retry);
-    rt_buf_fini(&question->bytes);
-    rt_free(question);
+void mqtt_capacity_query_cancel(struct mqtt_room_request *query) {
+    broker_remote_call_abandon(&query->call);
+    rt_timer_cancel(&query->retry);
+    rt_buf_fini(&query->bytes);
+    rt_free(query);
 }
 
 static void on_query_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
                               struct rt_bytes answer) {
-    struct mqtt_room_question *self = rt_container_of(call, struct mqtt_room_question, call);
+    struct mqtt_room_request *self = rt_container_of(call, struct mqtt_room_request, call);
     struct rt_reader r = rt_reader_over(answer);
     bool has_room = rt_read_u8(&r);
     uint64_t allowance = rt_read_varint(&r);
@@ -199,25 +199,24 @@ static void on_query_answered(struct broker_remote_call *call, const struct brok
 }
 
 static void query_send(struct rt_timer *timer) {
-    struct mqtt_room_question *self = rt_container_of(timer, struct mqtt_room_question, retry);
+    struct mqtt_room_request *self = rt_container_of(timer, struct mqtt_room_request, retry);
     self->call =
         (struct broker_remote_call){.bytes = rt_buf_bytes(&self->bytes), .done = on_query_answered};
     mqtt_shard_call(self->space->retained->shard->shards, self->placement, MQTT_PART_RETAINED,
                     &self->call);
 }
 
-struct mqtt_room_question *mqtt_retained_query_capacity(struct mqtt_shard *shard,
-                                                        struct rt_bytes space,
-                                                        struct rt_bytes topic,
-                                                        void (*done)(void *context, bool has_room),
-                                                        void *context) {
-    struct mqtt_room_question *self = RT_NEW(struct mqtt_room_question);
+struct mqtt_room_request *mqtt_retained_query_capacity(struct mqtt_shard *shard,
+                                                       struct rt_bytes space, struct rt_bytes topic,
+                                                       void (*done)(void *context, bool has_room),
+                                                       void *context) {
+    struct mqtt_room_request *self = RT_NEW(struct mqtt_room_request);
     self->space = mqtt_retained_space_ensure(shard->parts[MQTT_PART_RETAINED], space);
     self->placement = mqtt_placement(space, topic);
     self->done = done;
     self->context = context;
     struct rt_writer w = rt_writer_into(&self->bytes);
-    rt_write_u8(&w, MQTT_QUESTION_OF_ROOM);
+    rt_write_u8(&w, MQTT_REQUEST_OF_ROOM);
     broker_sized_write(&w, space);
     broker_sized_write(&w, topic);
     rt_timer_init(&self->retry, shard->loop, query_send, "mqtt.room_question");

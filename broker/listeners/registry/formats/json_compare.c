@@ -26,13 +26,13 @@ struct comparison {
 };
 
 enum demand { ALL_OF_IT, OWN_KEYWORDS, ANY_BRANCH };
-struct question {
+struct request {
     const json_t *w, *r;  // with ANY_BRANCH, `r` is the list of branches
     uint32_t types;       // only the writer's values of these types count
     uint32_t demand;
 };
 
-static bool is_compatible(struct comparison *self, struct question question);
+static bool is_compatible(struct comparison *self, struct request request);
 
 static bool work_charge(struct comparison *self, size_t count) {
     self->steps += count;
@@ -53,7 +53,7 @@ static bool child_is_compatible(struct comparison *self, const char *keyword, co
     const size_t size = self->path.size;
     rt_buf_print(&self->path, "/%s%s%.100s", keyword, *name ? "/" : "", name);
     const bool result = is_compatible(
-        self, (struct question){w ? w : json_true(), r ? r : json_true(), JS_ANY, ALL_OF_IT});
+        self, (struct request){w ? w : json_true(), r ? r : json_true(), JS_ANY, ALL_OF_IT});
     self->path.size = size;
     return result;
 }
@@ -321,22 +321,22 @@ static bool branch_is_compatible(struct comparison *self, const json_t *w, const
         bool is_met = !(type & types);
         for (size_t i = 0; !is_met && i < json_array_size(branches) && work_charge(self, 0); i++)
             is_met = is_compatible(
-                self, (struct question){w, json_array_get(branches, i), type, ALL_OF_IT});
+                self, (struct request){w, json_array_get(branches, i), type, ALL_OF_IT});
         if (!is_met) return mismatch_fail(self, "SUM_TYPE_NARROWED", "");
     }
     return true;
 }
 
-static bool branches_meet(struct comparison *self, struct question question, const char *keyword) {
-    const json_t *branches = json_object_get(question.w, keyword);
+static bool branches_meet(struct comparison *self, struct request request, const char *keyword) {
+    const json_t *branches = json_object_get(request.w, keyword);
     for (size_t i = 0; i < json_array_size(branches); i++) {
-        question.w = json_array_get(branches, i);
-        if (!is_compatible(self, question)) return false;
+        request.w = json_array_get(branches, i);
+        if (!is_compatible(self, request)) return false;
     }
     return branches != NULL;
 }
 
-static bool demand_is_met(struct comparison *self, struct question q) {
+static bool demand_is_met(struct comparison *self, struct request q) {
     const json_t *parts = json_object_get(q.w, "allOf");
     q.types &= writer_types(self, q.w);
     if (!q.types) return true;
@@ -344,24 +344,23 @@ static bool demand_is_met(struct comparison *self, struct question q) {
                                  : branch_is_compatible(self, q.w, q.r, q.types))
         return true;
     for (size_t i = 0; i < json_array_size(parts) && work_charge(self, 0); i++) {
-        if (is_compatible(self,
-                          (struct question){json_array_get(parts, i), q.r, q.types, q.demand}))
+        if (is_compatible(self, (struct request){json_array_get(parts, i), q.r, q.types, q.demand}))
             return true;
     }
     return branches_meet(self, q, "anyOf") || branches_meet(self, q, "oneOf");
 }
 
-static bool demands_are_met(struct comparison *self, struct question q) {
+static bool demands_are_met(struct comparison *self, struct request q) {
     const json_t *parts = json_object_get(q.r, "allOf");
     const json_t *any = json_object_get(q.r, "anyOf"), *one = json_object_get(q.r, "oneOf");
     for (size_t i = 0; i < json_array_size(parts); i++) {
         if (!is_compatible(self,
-                           (struct question){q.w, json_array_get(parts, i), q.types, ALL_OF_IT}))
+                           (struct request){q.w, json_array_get(parts, i), q.types, ALL_OF_IT}))
             return false;
     }
-    return demand_is_met(self, (struct question){q.w, q.r, q.types, OWN_KEYWORDS}) &&
-           (!any || is_compatible(self, (struct question){q.w, any, q.types, ANY_BRANCH})) &&
-           (!one || is_compatible(self, (struct question){q.w, one, q.types, ANY_BRANCH}));
+    return demand_is_met(self, (struct request){q.w, q.r, q.types, OWN_KEYWORDS}) &&
+           (!any || is_compatible(self, (struct request){q.w, any, q.types, ANY_BRANCH})) &&
+           (!one || is_compatible(self, (struct request){q.w, one, q.types, ANY_BRANCH}));
 }
 
 static const json_t *closed_schema_ensure(struct comparison *self, const json_t *node,
@@ -387,7 +386,7 @@ static const json_t *ref_follow(struct comparison *self, const json_t *node, boo
     }
 }
 
-static bool is_compatible(struct comparison *self, struct question q) {
+static bool is_compatible(struct comparison *self, struct request q) {
     q.w = ref_follow(self, q.w, true);
     q.r = ref_follow(self, q.r, false);
     if (self->depth >= DEPTH_MAX) work_charge(self, STEPS_MAX);
@@ -420,7 +419,7 @@ rt_err registry_json_can_read(struct registry_schema *reader, struct registry_sc
                               .assumed = json_object(),
                               .why = why};
     const bool result =
-        is_compatible(&self, (struct question){writer->root, reader->root, JS_ANY, ALL_OF_IT});
+        is_compatible(&self, (struct request){writer->root, reader->root, JS_ANY, ALL_OF_IT});
     json_decref(self.closed);
     json_decref(self.assumed);
     rt_buf_fini(&self.order);

@@ -9,7 +9,7 @@
 // MEMBERS. Requests for one group share a fan-out query, but only one that begins after they have
 // arrived. So a client sees all heartbeats that were answered before it asked.
 
-struct rocketmq_members_question {
+struct rocketmq_members_request {
     struct rocketmq_server *server;
     struct broker_broadcast fanout;
     struct rt_list asking, next;  // of struct asker
@@ -19,12 +19,12 @@ struct rocketmq_members_question {
 
 struct asker {
     struct rocketmq_request *request;
-    struct rocketmq_members_question *question;
+    struct rocketmq_members_request *access_query;
     struct rt_list link;
 };
 
 void rocketmq_ids_visit(struct rocketmq_visit *visit) {
-    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->question);
+    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->access_query);
     if (!roster) return rocketmq_visit_end(visit);
     rt_list_each (node, &roster->members) {
         const struct rocketmq_member *member = rocketmq_member_of(node);
@@ -63,14 +63,14 @@ static void ids_print(struct rt_bytes answers, struct rt_buf *out) {
     rt_buf_fini(&list);
 }
 
-static void query_advance(struct rocketmq_members_question *self) {
+static void query_advance(struct rocketmq_members_request *self) {
     if (!rt_list_is_empty(&self->asking)) return;
     broker_broadcast_abandon(&self->fanout);
     rt_list_splice(&self->asking, &self->next);
     if (!rt_list_is_empty(&self->asking))
         return rocketmq_fanout_start(self->server, &self->fanout, ROCKETMQ_ASK_IDS,
                                      RT_BYTES(self->key, self->hh.keylen));
-    HASH_DEL(rocketmq_clients_of(self->server)->questions, self);
+    HASH_DEL(rocketmq_clients_of(self->server)->requests, self);
     rt_free(self);
 }
 
@@ -85,8 +85,8 @@ static void absence_answer(struct rocketmq_request *request) {
 }
 
 static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
-    struct rocketmq_members_question *self =
-        rt_container_of(fanout, struct rocketmq_members_question, fanout);
+    struct rocketmq_members_request *self =
+        rt_container_of(fanout, struct rocketmq_members_request, fanout);
     struct rt_buf body = {0};
     ids_print(answers, &body);
     for (struct rt_list *node; (node = rt_list_pop_front(&self->asking));) {
@@ -105,7 +105,7 @@ static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_b
 static void request_abort(struct rocketmq_request *request) {
     struct asker *asker = request->state;
     rt_list_remove(&asker->link);
-    query_advance(asker->question);
+    query_advance(asker->access_query);
     rocketmq_fail_for_now(request, "The broker is stopping");
 }
 
@@ -115,9 +115,9 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
     struct rocketmq_member *member = rocketmq_member_find(request->conn, ROCKETMQ_CONSUMER, group);
     const struct rt_bytes key =
         rocketmq_roster_key(request->server, request->conn->space, ROCKETMQ_CONSUMER, group);
-    struct rocketmq_members_question *self = NULL;
+    struct rocketmq_members_request *self = NULL;
     if (member) member->is_told = false;
-    HASH_FIND(hh, clients->questions, key.data, key.size, self);
+    HASH_FIND(hh, clients->requests, key.data, key.size, self);
     if (!self) {
         self = rt_alloc_zero(1, sizeof(*self) + key.size);
         memcpy(self->key, key.data, key.size);
@@ -125,10 +125,10 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
         self->fanout = (struct broker_broadcast){.done = on_ids};
         rt_list_init(&self->asking);
         rt_list_init(&self->next);
-        HASH_ADD_KEYPTR(hh, clients->questions, self->key, key.size, self);
+        HASH_ADD_KEYPTR(hh, clients->requests, self->key, key.size, self);
     }
     struct asker *asker = request->state = rt_arena_alloc(&request->arena, sizeof(*asker));
-    *asker = (struct asker){.request = request, .question = self};
+    *asker = (struct asker){.request = request, .access_query = self};
     request->hurry = request_abort;
     rt_list_push_back(&self->next, &asker->link);
     query_advance(self);
@@ -150,7 +150,7 @@ static void subscriptions_describe(const struct rocketmq_declaration *said, json
 }
 
 void rocketmq_connections_visit(struct rocketmq_visit *visit) {
-    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->question);
+    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->access_query);
     if (!roster) return rocketmq_visit_end(visit);
     json_t *list = json_array(), *body = json_pack("{so}", "connectionSet", list);
     rt_list_each (node, &roster->members) {
@@ -210,7 +210,7 @@ void rocketmq_connections_handle(struct rocketmq_request *request) {
 // READERS
 
 void rocketmq_readers_visit(struct rocketmq_visit *visit) {
-    struct rt_reader reader = rt_reader_over(visit->question);
+    struct rt_reader reader = rt_reader_over(visit->access_query);
     const struct rt_bytes space = broker_sized_read(&reader), topic = rt_read_rest(&reader);
     struct rocketmq_roster *roster = rocketmq_clients_of(visit->server)->rosters;
     for (; roster; roster = roster->hh.next) {

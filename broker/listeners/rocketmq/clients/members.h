@@ -70,7 +70,7 @@ struct rocketmq_clients {
     struct rt_buf key;
     struct rt_buf changes;  // the keys of groups whose members have to be told
     uint64_t batch;
-    struct rocketmq_members_question *questions;  // uthash by key
+    struct rocketmq_members_request *requests;  // uthash by key
     // Called when a group has got its first producer on this loop, or lost its last one. Set by
     // ../halves.
     void (*producers_changed)(struct rocketmq_server *server, bool has_producers);

@@ -227,12 +227,12 @@ static bool exemption_start(struct line *line, json_t *properties) {
 // BORROWING a topic from the cache of another loop, while the metadata service is away. No watch
 // drops the copy, so it lasts only a few seconds, and is not lent on.
 //
-//   question  the key of the cache
+//   request  the key of the cache
 //   answer    be32 partitions or 0, be32 queues for reading and for writing, u8 permissions,
 //             the id, a part with the type of messages. Empty: it is not cached.
 
 void rocketmq_directory_visit(struct rocketmq_visit *visit) {
-    const struct item *item = item_find(directory_of(visit->server), visit->question);
+    const struct item *item = item_find(directory_of(visit->server), visit->access_query);
     if (!item || item->borrowed_until_ns || visit->answer.size) return rocketmq_visit_end(visit);
     const struct rocketmq_topic *topic = &item->topic;
     struct rt_writer writer = rt_writer_into(&visit->answer);

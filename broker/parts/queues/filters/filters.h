@@ -44,7 +44,7 @@ void broker_filters_on_ack(struct broker_subscription *subscription,
 void broker_filters_seek(struct broker_subscription *subscription,
                          const struct broker_entry_id *id);
 
-// QUESTIONS ABOUT AN ENTRY. They change nothing, and are allowed for any subscription.
+// REQUESTS ABOUT AN ENTRY. They change nothing, and are allowed for any subscription.
 
 // Message counts. Accepted: a connected consumer accepts them, or there is no consumer. Rejected:
 // the subscription's filter rejects them. Unmatched: no connected consumer accepts them.

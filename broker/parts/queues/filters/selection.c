@@ -134,7 +134,7 @@ enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *se
     return BROKER_DISPATCH_DEFER;
 }
 
-// QUESTIONS ABOUT AN ENTRY
+// REQUESTS ABOUT AN ENTRY
 
 static struct broker_filters_tally messages_tally(struct filter_subscription *self,
                                                   const struct broker_entry_messages *messages,

@@ -4,7 +4,7 @@
 // The caller reads the topic's record first, and then asks. A log may return in between, so the
 // guard also spares the data if any log has returned since its answer before.
 //
-// Loop: that of the records. One question at a time.
+// Loop: that of the records. One request at a time.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_KEPT_GUARD_H
 #define GEMINGA_BROKER_STORAGE_LOG_KEPT_GUARD_H
 
@@ -34,7 +34,7 @@ void broker_kept_guard_begin(struct broker_kept_guard *guard, struct meta_record
 // `path` is that of a topic's record or of a cursor. `done` runs once, in a later turn.
 void broker_kept_guard_check(struct broker_kept_guard *guard, const char *path, bool of_objects,
                              broker_kept_guard_fn *done);
-void broker_kept_guard_cancel(struct broker_kept_guard *guard);  // the question under way, if any
+void broker_kept_guard_cancel(struct broker_kept_guard *guard);  // the request under way, if any
 void broker_kept_guard_fini(struct broker_kept_guard *guard);
 
 #endif

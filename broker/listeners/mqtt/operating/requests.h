@@ -1,13 +1,13 @@
-// What a shard answers to operators. Questions and answers are JSON objects; README.md lists them.
+// What a shard answers to operators. Requests and answers are JSON objects; README.md lists them.
 //
 // Loop: the shard's.
-#ifndef GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
-#define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_REQUESTS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_REQUESTS_H
 
 #include "broker/service/rpc/remote.h"
 #include "runtime/json/json.h"
 
-#define MQTT_QUESTIONS_HANDLER "mqtt.operating"
+#define MQTT_REQUESTS_HANDLER "mqtt.operating"
 
 void mqtt_query_answer(struct broker_remote_request *request);
 

@@ -1,6 +1,6 @@
 // The request that rules decide on: an operation on a resource of one namespace. Pure.
-#ifndef GEMINGA_BROKER_AUTH_RULES_QUESTION_H
-#define GEMINGA_BROKER_AUTH_RULES_QUESTION_H
+#ifndef GEMINGA_BROKER_AUTH_RULES_REQUEST_H
+#define GEMINGA_BROKER_AUTH_RULES_REQUEST_H
 
 #include "runtime/arena.h"
 
@@ -54,7 +54,7 @@ enum broker_operation {
 // When zeroed, it stands for the action and the topic of its access request. A request about a
 // topic also takes the topic from there; without a topic it is about all topics of the namespace,
 // or about any one (`accepts_any_topic`).
-struct broker_question {
+struct broker_request {
     enum broker_resource resource;
     enum broker_operation operation;
     // The name of the group, transactional id, queue or exchange (also for a routing key), or the
@@ -69,14 +69,14 @@ struct broker_question {
     enum broker_operation or_cluster;
 };
 
-static inline struct broker_question broker_question_copy(struct rt_arena *arena,
-                                                          const struct broker_question *question) {
-    return (struct broker_question){question->resource,
-                                    question->operation,
-                                    rt_arena_copy(arena, question->name),
-                                    rt_arena_copy(arena, question->key),
-                                    rt_arena_copy(arena, question->client),
-                                    question->or_cluster};
+static inline struct broker_request broker_request_copy(struct rt_arena *arena,
+                                                        const struct broker_request *request) {
+    return (struct broker_request){request->resource,
+                                   request->operation,
+                                   rt_arena_copy(arena, request->name),
+                                   rt_arena_copy(arena, request->key),
+                                   rt_arena_copy(arena, request->client),
+                                   request->or_cluster};
 }
 
 #endif

@@ -1,4 +1,4 @@
-#include "broker/listeners/mqtt/operating/questions.h"
+#include "broker/listeners/mqtt/operating/requests.h"
 
 #include "broker/listeners/mqtt/feed/feed.h"
 #include "broker/listeners/mqtt/publishing/publishing.h"
@@ -12,7 +12,7 @@ enum { LIST_TEXT_BYTES_MAX = 64 << 10, LIST_ITEMS_MAX = 250, SOURCES_MAX = 2000,
 enum { SHOWN_PAYLOAD_BYTES_MAX = 256 << 10 };
 enum { CLIENT_BYTES_MAX = 256 };  // of a full session
 
-struct question {
+struct inquiry {
     struct mqtt_shard *shard;
     const json_t *members;
     struct rt_bytes space;
@@ -35,19 +35,19 @@ struct page {
     struct rt_buf cursor;
 };
 // Appends the next item, if it finds one within a bounded search.
-typedef void page_step_fn(const struct question *question, struct page *page);
+typedef void page_step_fn(const struct inquiry *inquiry, struct page *page);
 
-static json_t *page_fill(const struct question *question, page_step_fn *step) {
-    json_int_t limit = mqtt_json_number(question->members, "limit");
+static json_t *page_fill(const struct inquiry *inquiry, page_step_fn *step) {
+    json_int_t limit = mqtt_json_number(inquiry->members, "limit");
     struct page page = {0};
     struct rt_buf cursor = {0};
-    if (rt_base64_decode(mqtt_json_text(question->members, "cursor"), &page.cursor)) {
+    if (rt_base64_decode(mqtt_json_text(inquiry->members, "cursor"), &page.cursor)) {
         rt_buf_fini(&page.cursor);
         return NULL;
     }
     page.items = json_array();
     for (size_t i = 0; i < LIST_ITEMS_MAX && (json_int_t)i < limit; i++) {
-        step(question, &page);
+        step(inquiry, &page);
         bool has_found = json_array_size(page.items) > i;
         if (!has_found || !page.cursor.size || page.text_bytes > LIST_TEXT_BYTES_MAX) break;
     }
@@ -101,17 +101,17 @@ static json_t *session_json(const struct mqtt_session_view *view) {
     return session;
 }
 
-static void session_append(const struct question *question, struct page *page) {
+static void session_append(const struct inquiry *inquiry, struct page *page) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&page->cursor));
     struct rt_writer w = rt_writer_into(&page->cursor);
     struct mqtt_session_view view;
     struct mqtt_session_query query = {
-        .space = question->space,
-        .prefix = mqtt_json_text(question->members, "prefix"),
-        .only_connected = rt_bytes_equal(mqtt_json_text(question->members, "connected"),
-                                         RT_BYTES_LITERAL("true")),
+        .space = inquiry->space,
+        .prefix = mqtt_json_text(inquiry->members, "prefix"),
+        .only_connected =
+            rt_bytes_equal(mqtt_json_text(inquiry->members, "connected"), RT_BYTES_LITERAL("true")),
         .cursor = rt_read_be32(&r)};
-    if (mqtt_shard_list_sessions(question->shard, &query, &view, 1)) {
+    if (mqtt_shard_list_sessions(inquiry->shard, &query, &view, 1)) {
         json_array_append_new(page->items, session_json(&view));
         page->text_bytes += view.client.size + view.role.size + view.will_topic.size;
     }
@@ -119,8 +119,8 @@ static void session_append(const struct question *question, struct page *page) {
     if (query.cursor) rt_write_be32(&w, query.cursor);
 }
 
-static json_t *sessions_list(const struct question *question) {
-    return page_fill(question, session_append);
+static json_t *sessions_list(const struct inquiry *inquiry) {
+    return page_fill(inquiry, session_append);
 }
 
 static bool subscription_matches(const struct mqtt_subscription_view *view, struct rt_bytes name) {
@@ -156,23 +156,23 @@ static void source_append(void *list, const struct mqtt_feed_state *state) {
     json_array_append_new(list, source);
 }
 
-static json_t *answer_with_sources(const struct question *question) {
+static json_t *answer_with_sources(const struct inquiry *inquiry) {
     json_t *sources = json_array();
-    mqtt_feed_inspect(question->shard, question->space, source_append, sources);
+    mqtt_feed_inspect(inquiry->shard, inquiry->space, source_append, sources);
     return json_pack("{s:o}", "sources", sources);
 }
 
-static json_t *session_describe(const struct question *question) {
-    const struct rt_bytes name = mqtt_json_text(question->members, "topic");
+static json_t *session_describe(const struct inquiry *inquiry) {
+    const struct rt_bytes name = mqtt_json_text(inquiry->members, "topic");
     struct mqtt_session_details details;
     struct rt_arena arena = {0};
     if (name.size && !proto_mqtt_name_is_valid(name)) return NULL;
-    json_t *answer = answer_with_sources(question);
-    if (mqtt_shard_describe_session(question->shard, question->space,
-                                    mqtt_json_text(question->members, "clientId"), &arena,
+    json_t *answer = answer_with_sources(inquiry);
+    if (mqtt_shard_describe_session(inquiry->shard, inquiry->space,
+                                    mqtt_json_text(inquiry->members, "clientId"), &arena,
                                     &details)) {
         json_t *session = session_json(&details.view);
-        number_set(session, "shard", question->shard->index);
+        number_set(session, "shard", inquiry->shard->index);
         json_t *matching = subscriptions_json(&details, name);
         if (!json_array_size(matching) && details.view.subscriptions)
             json_object_set_new(session, "otherSubscriptions",
@@ -185,20 +185,20 @@ static json_t *session_describe(const struct question *question) {
     return answer;
 }
 
-static json_t *session_end(const struct question *question) {
-    const struct rt_bytes client = mqtt_json_text(question->members, "clientId");
+static json_t *session_end(const struct inquiry *inquiry) {
+    const struct rt_bytes client = mqtt_json_text(inquiry->members, "clientId");
     return json_pack("{s:b}", "found",
-                     mqtt_shard_end_session(question->shard, question->space, client));
+                     mqtt_shard_end_session(inquiry->shard, inquiry->space, client));
 }
 
 // RETAINED MESSAGES
 
-static void retained_append(const struct question *question, struct page *page) {
-    const struct rt_bytes filter = json_object_get(question->members, "all")
+static void retained_append(const struct inquiry *inquiry, struct page *page) {
+    const struct rt_bytes filter = json_object_get(inquiry->members, "all")
                                        ? RT_BYTES(NULL, 0)
-                                       : mqtt_json_text(question->members, "filter");
+                                       : mqtt_json_text(inquiry->members, "filter");
     struct mqtt_retained_view view;
-    if (!mqtt_retained_list(question->shard, question->space, filter, &page->cursor, &view, 1))
+    if (!mqtt_retained_list(inquiry->shard, inquiry->space, filter, &page->cursor, &view, 1))
         return;
     json_t *row = json_pack("{s:o,s:i}", "topic", rt_json_text(view.topic), "qos", view.qos);
     number_set(row, "storedBytes", view.size);
@@ -207,9 +207,9 @@ static void retained_append(const struct question *question, struct page *page) 
     page->text_bytes += view.topic.size;
 }
 
-static json_t *retained_list(const struct question *question) {
-    if (!proto_mqtt_filter_is_valid(mqtt_json_text(question->members, "filter"))) return NULL;
-    return page_fill(question, retained_append);
+static json_t *retained_list(const struct inquiry *inquiry) {
+    if (!proto_mqtt_filter_is_valid(mqtt_json_text(inquiry->members, "filter"))) return NULL;
+    return page_fill(inquiry, retained_append);
 }
 
 static void retained_answer(struct broker_remote_request *request,
@@ -231,11 +231,10 @@ static void retained_answer(struct broker_remote_request *request,
     json_decref(answer);
 }
 
-static json_t *retained_delete(const struct question *question) {
-    const struct rt_bytes name = mqtt_json_text(question->members, "topic");
+static json_t *retained_delete(const struct inquiry *inquiry) {
+    const struct rt_bytes name = mqtt_json_text(inquiry->members, "topic");
     if (!proto_mqtt_name_is_valid(name)) return NULL;
-    return json_pack("{s:b}", "found",
-                     mqtt_retained_delete(question->shard, question->space, name));
+    return json_pack("{s:b}", "found", mqtt_retained_delete(inquiry->shard, inquiry->space, name));
 }
 
 // TOTALS
@@ -244,10 +243,10 @@ static void blocked_add(void *blocked, const char *partition, struct rt_bytes wh
     if (json_object_size(blocked) < BLOCKED_MAX) text_set(blocked, partition, why);
 }
 
-static json_t *full_sessions_json(const struct question *question) {
+static json_t *full_sessions_json(const struct inquiry *inquiry) {
     struct mqtt_full_session found[MQTT_OVERFLOWS_MAX];
     json_t *list = json_array();
-    size_t count = mqtt_shard_full_sessions(question->shard, question->space, found);
+    size_t count = mqtt_shard_full_sessions(inquiry->shard, inquiry->space, found);
     for (size_t i = 0; i < count; i++) {
         const struct mqtt_session_view *view = &found[i].view;
         json_t *row = json_pack("{s:b}", "connected", view->is_connected);
@@ -262,27 +261,27 @@ static json_t *full_sessions_json(const struct question *question) {
     return list;
 }
 
-static json_t *totals_get(const struct question *question) {
-    struct mqtt_shard *shard = question->shard;
-    const struct mqtt_session_totals totals = mqtt_shard_session_totals(shard, question->space);
-    json_t *answer = answer_with_sources(question);
+static json_t *totals_get(const struct inquiry *inquiry) {
+    struct mqtt_shard *shard = inquiry->shard;
+    const struct mqtt_session_totals totals = mqtt_shard_session_totals(shard, inquiry->space);
+    json_t *answer = answer_with_sources(inquiry);
     json_t *blocked = json_object();
-    mqtt_publishing_visit_blocked(shard, question->space, blocked_add, blocked);
+    mqtt_publishing_visit_blocked(shard, inquiry->space, blocked_add, blocked);
     json_object_set_new(answer, "blocked", blocked);
-    json_object_set_new(answer, "full", full_sessions_json(question));
+    json_object_set_new(answer, "full", full_sessions_json(inquiry));
     number_set(answer, "sessions", totals.sessions);
     number_set(answer, "connected", totals.connected);
     number_set(answer, "subscriptions", totals.subscriptions);
     number_set(answer, "inboxMessages", totals.inbox_messages);
-    if (question->space.size)
-        number_set(answer, "retained", mqtt_retained_count(shard, question->space));
+    if (inquiry->space.size)
+        number_set(answer, "retained", mqtt_retained_count(shard, inquiry->space));
     return answer;
 }
 
-static json_t *shard_describe(const struct question *question) {
-    const struct mqtt_log_stats stats = mqtt_shard_stats(question->shard);
-    const struct broker_address *address = question->shard->shards->service->addresses;
-    json_t *answer = totals_get(question);
+static json_t *shard_describe(const struct inquiry *inquiry) {
+    const struct mqtt_log_stats stats = mqtt_shard_stats(inquiry->shard);
+    const struct broker_address *address = inquiry->shard->shards->service->addresses;
+    json_t *answer = totals_get(inquiry);
     json_object_set_new(answer, "broker",
                         json_string(address->url ? address->url : address->url_tls));
     number_set(answer, "logBytes", stats.log_bytes);
@@ -292,7 +291,7 @@ static json_t *shard_describe(const struct question *question) {
 
 static const struct kind {
     const char *name;
-    json_t *(*answer)(const struct question *question);  // NULL: the question is invalid
+    json_t *(*answer)(const struct inquiry *inquiry);  // NULL: the request is invalid
     bool waits_for_log;
 } kinds[] = {
     {"sessions", sessions_list, false},        {"session", session_describe, false},
@@ -314,19 +313,18 @@ void mqtt_query_answer(struct broker_remote_request *request) {
     json_t *members = NULL;
     struct rt_buf text = {0};
     RT_IGNORE(rt_json_parse(request->bytes, &members, NULL));  // It then has no kind.
-    const struct question question = {request->state, members,
-                                      mqtt_json_text(members, "namespace")};
+    const struct inquiry inquiry = {request->state, members, mqtt_json_text(members, "namespace")};
     const struct rt_bytes topic = mqtt_json_text(members, "topic");
     if (rt_bytes_equal(mqtt_json_text(members, "ask"), RT_BYTES_LITERAL("retainedMessage")) &&
         proto_mqtt_name_is_valid(topic)) {
-        mqtt_retained_read(question.shard, question.space, topic, request, retained_answer);
+        mqtt_retained_read(inquiry.shard, inquiry.space, topic, request, retained_answer);
         return json_decref(members);
     }
     const struct kind *kind = kind_find(mqtt_json_text(members, "ask"));
-    json_t *answer = kind ? kind->answer(&question) : NULL;
+    json_t *answer = kind ? kind->answer(&inquiry) : NULL;
     if (answer) rt_json_print(answer, &text);
     if (answer && kind->waits_for_log)
-        mqtt_shard_answer(question.shard, request, rt_buf_bytes(&text));
+        mqtt_shard_answer(inquiry.shard, request, rt_buf_bytes(&text));
     else
         broker_remote_answer(request, answer ? NULL : &invalid, rt_buf_bytes(&text));
     rt_buf_fini(&text);

@@ -1,4 +1,4 @@
-#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/group_state.h"
 
 #include <assert.h>
 
@@ -22,16 +22,16 @@ enum {
     REMOVALS_MAX = 1000  // in one append
 };
 
-static uint64_t now_ns(const struct kafka_keeper *self) {
+static uint64_t now_ns(const struct kafka_group_state *self) {
     return rt_loop_now(self->group->groups->loop);
 }
 
-static int64_t interval_ms(const struct kafka_keeper *self) {
+static int64_t interval_ms(const struct kafka_group_state *self) {
     return kafka_group_setting(self->group, self->roster.is_shared ? KAFKA_SHARE_HEARTBEAT_MS
                                                                    : KAFKA_CONSUMER_HEARTBEAT_MS);
 }
 
-static rt_err records_append(struct kafka_keeper *self, const struct broker_record *records,
+static rt_err records_append(struct kafka_group_state *self, const struct broker_record *records,
                              size_t count) {
     assert(!self->is_writing);
     rt_err err = coord_group_append(self->group, records, count, &self->write);
@@ -53,7 +53,7 @@ static bool pattern_is_shared(const struct kafka_roster *roster,
 
 // Keeps the member's newly matched topics out of plans for now. Once there is a plan, an unknown
 // topic is in no member's target.
-static void new_topics_withhold(struct kafka_keeper *self,
+static void new_topics_withhold(struct kafka_group_state *self,
                                 const struct kafka_roster_member *member) {
     const struct kafka_roster *roster = &self->roster;
     if (!roster->digest || !roster->unknown_topics || !pattern_is_shared(roster, member)) return;
@@ -64,7 +64,7 @@ static void new_topics_withhold(struct kafka_keeper *self,
     }
 }
 
-static void withheld_topics_release(struct kafka_keeper *self) {
+static void withheld_topics_release(struct kafka_group_state *self) {
     uint64_t limit_ns = WITHHELD_INTERVALS_MAX * (uint64_t)interval_ms(self) * RT_NS_PER_MS;
     uint64_t matched_ns = UINT64_MAX;
     for (const struct kafka_roster_member *each = self->roster.members; each;
@@ -85,7 +85,7 @@ static void withheld_topics_release(struct kafka_keeper *self) {
 
 // HEARTBEATS
 
-static void heartbeat_answer(struct kafka_keeper *self, struct kafka_beat_call *beat,
+static void heartbeat_answer(struct kafka_group_state *self, struct kafka_beat_call *beat,
                              const struct kafka_roster_member *member) {
     beat->epoch = member->state.epoch;
     beat->interval_ms = (int32_t)interval_ms(self);
@@ -99,7 +99,7 @@ static void heartbeat_answer(struct kafka_keeper *self, struct kafka_beat_call *
 }
 
 // Ends a heartbeat whose records have been applied.
-static void heartbeat_conclude(struct kafka_keeper *self, struct kafka_beat_call *beat) {
+static void heartbeat_conclude(struct kafka_group_state *self, struct kafka_beat_call *beat) {
     struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
     if (member) member->heard_ns = now_ns(self);
     if (beat->beat.epoch < KAFKA_EPOCH_JOINS) {
@@ -118,7 +118,7 @@ static void heartbeat_conclude(struct kafka_keeper *self, struct kafka_beat_call
     rt_list_push_back(&self->beats_for_plan, &beat->link);
 }
 
-static bool pattern_is_due(const struct kafka_keeper *self, const struct kafka_beat_call *beat,
+static bool pattern_is_due(const struct kafka_group_state *self, const struct kafka_beat_call *beat,
                            const struct kafka_roster_member *member) {
     if (!member->state.pattern.size || beat->beat.pattern.data) return false;
     if (beat->has_tried_pattern || beat->has_waited || beat->beat.epoch <= KAFKA_EPOCH_JOINS)
@@ -141,7 +141,7 @@ static size_t member_growth(const struct kafka_roster_member *member, const stru
     return 2 * (record_size - former_size) + new_topics * sizeof(struct kafka_roster_topic);
 }
 
-static void heartbeat_process(struct kafka_keeper *self, struct kafka_beat_call *beat) {
+static void heartbeat_process(struct kafka_group_state *self, struct kafka_beat_call *beat) {
     struct kafka_group_call *call = beat->call;
     struct rt_arena *arena = &call->request->arena;
     struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
@@ -182,7 +182,7 @@ static bool member_is_late(struct kafka_roster_member *member, uint64_t now, int
     return now - member->revoking_since_ns > rebalance_ns;
 }
 
-static void late_members_remove(struct kafka_keeper *self) {
+static void late_members_remove(struct kafka_group_state *self) {
     int64_t session_ms = kafka_group_setting(
         self->group, self->roster.is_shared ? KAFKA_SHARE_SESSION_MS : KAFKA_CONSUMER_SESSION_MS);
     struct rt_arena arena = {0};
@@ -201,7 +201,7 @@ static void late_members_remove(struct kafka_keeper *self) {
 // TOPICS AND PLANS
 
 static void on_topics_found(struct kafka_lookup *lookup) {
-    struct kafka_keeper *self = rt_container_of(lookup, struct kafka_keeper, lookup);
+    struct kafka_group_state *self = rt_container_of(lookup, struct kafka_group_state, lookup);
     self->is_looking = self->has_lookup_failed = false;
     for (size_t i = 0; i < lookup->count; i++) {
         const struct kafka_topic *topic = &lookup->topics[i];
@@ -219,7 +219,7 @@ static void on_topics_found(struct kafka_lookup *lookup) {
     rt_timer_after(&self->timer, 0);
 }
 
-static void topics_look_up_if_due(struct kafka_keeper *self) {
+static void topics_look_up_if_due(struct kafka_group_state *self) {
     const struct kafka_roster *roster = &self->roster;
     bool is_urgent = roster->unknown_topics && !self->has_lookup_failed;
     if (self->is_looking || (!is_urgent && now_ns(self) < self->lookup_due_ns)) return;
@@ -244,11 +244,11 @@ static void topics_look_up_if_due(struct kafka_keeper *self) {
 
 // No plan is made while a topic is unknown: it would take that topic's partitions from their
 // members.
-static bool needs_assignment(const struct kafka_keeper *self) {
+static bool needs_assignment(const struct kafka_group_state *self) {
     return self->roster.needs_plan && !self->roster.unknown_topics;
 }
 
-static void assignment_recompute(struct kafka_keeper *self) {
+static void assignment_recompute(struct kafka_group_state *self) {
     uint64_t pause_ns = kafka_plan_build(&self->roster) * (uint64_t)PLAN_INTERVAL_NS_PER_ITEM;
     if (pause_ns > PLAN_INTERVAL_MAX_MS * RT_NS_PER_MS)
         pause_ns = PLAN_INTERVAL_MAX_MS * RT_NS_PER_MS;
@@ -271,19 +271,19 @@ struct downgrade {
     struct coord_group *group;
 };
 
-// The keeper is gone if the records were applied.
+// The group state is gone if the records were applied.
 static void on_downgraded(struct broker_machine_write *write,
                           const struct broker_refusal *refusal) {
     struct downgrade *downgrade = rt_container_of(write, struct downgrade, write);
     const struct coord_group *group = downgrade->group;
     rt_free(downgrade);
     if (!refusal || group->kind->type != KAFKA_GROUP_CONSUMER) return;
-    struct kafka_keeper *self = group->state;
+    struct kafka_group_state *self = group->state;
     self->is_converting = false;
     rt_timer_after(&self->timer, 0);
 }
 
-static void downgrade_if_due(struct kafka_keeper *self) {
+static void downgrade_if_due(struct kafka_group_state *self) {
     if (self->is_converting || !rt_list_is_empty(&self->beats) ||
         !rt_list_is_empty(&self->beats_for_plan) || now_ns(self) < self->downgrade_due_ns ||
         !kafka_downgrade_is_due(&self->roster))
@@ -303,7 +303,7 @@ static void downgrade_if_due(struct kafka_keeper *self) {
 
 // ADVANCING. One append is under way at a time, so each decision sees all earlier ones.
 
-static void due_upkeep_perform(struct kafka_keeper *self) {
+static void due_upkeep_perform(struct kafka_group_state *self) {
     if (now_ns(self) >= self->review_due_ns) {
         if (self->withheld_ns) withheld_topics_release(self);
         late_members_remove(self);
@@ -315,7 +315,7 @@ static void due_upkeep_perform(struct kafka_keeper *self) {
     rt_timer_at(&self->timer, is_plan_next ? self->plan_due_ns : self->review_due_ns);
 }
 
-static void keeper_advance(struct kafka_keeper *self) {
+static void group_state_advance(struct kafka_group_state *self) {
     const struct kafka_roster *roster = &self->roster;
     while (!self->is_writing) {
         downgrade_if_due(self);
@@ -331,7 +331,7 @@ static void keeper_advance(struct kafka_keeper *self) {
 }
 
 static void on_written(struct broker_machine_write *write, const struct broker_refusal *refusal) {
-    struct kafka_keeper *self = rt_container_of(write, struct kafka_keeper, write);
+    struct kafka_group_state *self = rt_container_of(write, struct kafka_group_state, write);
     struct kafka_beat_call *beat = self->writer;
     self->is_writing = false;
     self->writer = NULL;
@@ -343,20 +343,21 @@ static void on_written(struct broker_machine_write *write, const struct broker_r
         return rt_timer_after(&self->timer, REVIEW_MS * RT_NS_PER_MS);
     }
     if (beat) heartbeat_conclude(self, beat);
-    keeper_advance(self);
+    group_state_advance(self);
 }
 
 static void on_timer(struct rt_timer *timer) {
-    keeper_advance(rt_container_of(timer, struct kafka_keeper, timer));
+    group_state_advance(rt_container_of(timer, struct kafka_group_state, timer));
 }
 
-void kafka_keeper_queue_heartbeat(struct kafka_group_call *call, struct kafka_beat_call *beat) {
-    struct kafka_keeper *self = call->group->state;
+void kafka_group_state_queue_heartbeat(struct kafka_group_call *call,
+                                       struct kafka_beat_call *beat) {
+    struct kafka_group_state *self = call->group->state;
     if (self->change) return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     beat->call = call;
     beat->beat.client_host = rt_bytes_of(call->client_host);
     rt_list_push_back(&self->beats, &beat->link);
-    keeper_advance(self);
+    group_state_advance(self);
 }
 
 static void beats_withdraw(struct rt_list *beats, const struct kafka_group_call *call) {
@@ -365,15 +366,15 @@ static void beats_withdraw(struct rt_list *beats, const struct kafka_group_call 
     }
 }
 
-void kafka_keeper_withdraw(struct kafka_group_call *call) {
-    struct kafka_keeper *self = call->group->state;
+void kafka_group_state_withdraw(struct kafka_group_call *call) {
+    struct kafka_group_state *self = call->group->state;
     beats_withdraw(&self->beats, call);
     beats_withdraw(&self->beats_for_plan, call);
 }
 
-void kafka_keeper_remove_members(struct kafka_group_call *call, const struct broker_record *records,
-                                 size_t count) {
-    struct kafka_keeper *self = call->group->state;
+void kafka_group_state_remove_members(struct kafka_group_call *call,
+                                      const struct broker_record *records, size_t count) {
+    struct kafka_group_state *self = call->group->state;
     rt_err err = records_append(self, records, count);
     if (err) return kafka_group_call_fail(call, kafka_append_error(err));
     self->remover = call;
@@ -381,8 +382,8 @@ void kafka_keeper_remove_members(struct kafka_group_call *call, const struct bro
 
 // THE KIND
 
-struct kafka_keeper *kafka_keeper_new(struct coord_group *group, bool is_shared) {
-    struct kafka_keeper *self = RT_NEW(struct kafka_keeper);
+struct kafka_group_state *kafka_group_state_new(struct coord_group *group, bool is_shared) {
+    struct kafka_group_state *self = RT_NEW(struct kafka_group_state);
     self->group = group;
     self->roster.is_shared = is_shared;
     self->write.done = on_written;
@@ -392,20 +393,20 @@ struct kafka_keeper *kafka_keeper_new(struct coord_group *group, bool is_shared)
     return self;
 }
 
-rt_err kafka_keeper_apply(struct coord_group *group, const struct broker_record *record) {
-    struct kafka_keeper *self = group->state;
+rt_err kafka_group_state_apply(struct coord_group *group, const struct broker_record *record) {
+    struct kafka_group_state *self = group->state;
     rt_err err = kafka_roster_apply(&self->roster, record);
     coord_group_set_memory(group, sizeof(*self) + kafka_roster_memory(&self->roster));
     return err;
 }
 
-void kafka_keeper_start(struct coord_group *group) {
-    struct kafka_keeper *self = group->state;
+void kafka_group_state_start(struct coord_group *group) {
+    struct kafka_group_state *self = group->state;
     rt_timer_after(&self->timer, 0);
 }
 
-void kafka_keeper_close(struct coord_group *group) {
-    struct kafka_keeper *self = group->state;
+void kafka_group_state_close(struct coord_group *group) {
+    struct kafka_group_state *self = group->state;
     assert(!self->is_writing);
     rt_timer_cancel(&self->timer);
     kafka_lookup_abandon(&self->lookup);
@@ -421,8 +422,8 @@ static const char *state_name(const struct kafka_roster *roster) {
     return roster->settled_members < HASH_COUNT(roster->members) ? "Reconciling" : "Stable";
 }
 
-struct coord_group_summary kafka_keeper_summarize(const struct coord_group *group) {
-    const struct kafka_roster *roster = &((const struct kafka_keeper *)group->state)->roster;
+struct coord_group_summary kafka_group_state_summarize(const struct coord_group *group) {
+    const struct kafka_roster *roster = &((const struct kafka_group_state *)group->state)->roster;
     return (struct coord_group_summary){.state = state_name(roster),
                                         .protocol_type =
                                             rt_bytes_of(roster->is_shared ? "share" : "consumer"),

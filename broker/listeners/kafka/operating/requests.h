@@ -1,6 +1,6 @@
 // The requests that a broker serves for the jobs (job.h) of any broker. Loop: any.
-#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_QUESTIONS_H
-#define GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_QUESTIONS_H
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_REQUESTS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_REQUESTS_H
 
 #include "broker/listeners/kafka/core/conn.h"
 

@@ -1,4 +1,4 @@
-#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/listeners/mqtt/retained/requests.h"
 
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
@@ -14,24 +14,24 @@ static struct mqtt_retained_cut cut_read(struct rt_reader *r) {
     return cut;
 }
 
-void mqtt_retained_query_write(struct rt_writer *w, const struct mqtt_retained_question *question) {
-    broker_sized_write(w, question->filter);
-    broker_sized_write(w, question->from);
-    broker_sized_write(w, question->subscribed);
-    broker_sized_write(w, question->awaited);
-    rt_write_varint(w, question->count_max);
-    cut_write(w, question->cut);
+void mqtt_retained_query_write(struct rt_writer *w, const struct mqtt_retained_request *query) {
+    broker_sized_write(w, query->filter);
+    broker_sized_write(w, query->from);
+    broker_sized_write(w, query->subscribed);
+    broker_sized_write(w, query->awaited);
+    rt_write_varint(w, query->count_max);
+    cut_write(w, query->cut);
 }
 
-struct mqtt_retained_question mqtt_retained_query_read(struct rt_reader *r) {
-    struct mqtt_retained_question question = {.filter = broker_sized_read(r)};
-    question.from = broker_sized_read(r);
-    question.subscribed = broker_sized_read(r);
-    question.awaited = broker_sized_read(r);
-    question.count_max = rt_read_varint(r);
-    question.cut = cut_read(r);
-    if (!question.count_max || !proto_mqtt_filter_is_valid(question.filter)) rt_reader_fail(r);
-    return question;
+struct mqtt_retained_request mqtt_retained_query_read(struct rt_reader *r) {
+    struct mqtt_retained_request query = {.filter = broker_sized_read(r)};
+    query.from = broker_sized_read(r);
+    query.subscribed = broker_sized_read(r);
+    query.awaited = broker_sized_read(r);
+    query.count_max = rt_read_varint(r);
+    query.cut = cut_read(r);
+    if (!query.count_max || !proto_mqtt_filter_is_valid(query.filter)) rt_reader_fail(r);
+    return query;
 }
 
 void mqtt_retained_reply_write(struct rt_writer *w, const struct mqtt_retained_reply *reply) {

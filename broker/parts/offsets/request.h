@@ -1,6 +1,6 @@
 // The queries about the offsets of a topic, and their result. Pure.
-#ifndef GEMINGA_BROKER_PARTS_OFFSETS_QUESTION_H
-#define GEMINGA_BROKER_PARTS_OFFSETS_QUESTION_H
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_REQUEST_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_REQUEST_H
 
 #include "proto/pulsar/managed_ledger.h"
 
@@ -48,7 +48,7 @@ enum broker_offset_subject {
     BROKER_OFFSET_NEXT_RECORD
 };
 
-struct broker_offset_question {
+struct broker_offset_request {
     enum broker_offset_subject subject;
     int64_t value;
     struct proto_ml_position position;

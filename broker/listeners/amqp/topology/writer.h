@@ -1,17 +1,18 @@
-// The keeper of a vhost is the only one in its broker that talks to the metadata service about it.
-// It applies each change to the first loop's vhost, and passes it on to the copies of other loops.
+// The topology writer of a vhost is the only one in its broker that talks to the metadata service
+// about it. It applies each change to the first loop's vhost, and passes it on to the copies of
+// other loops.
 //
 // Loop: the broker's first.
-#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_KEEPER_H
-#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_KEEPER_H
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_WRITER_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_WRITER_H
 
 #include "broker/listeners/amqp/topology/state.h"
 #include "broker/service/documents/watch.h"
 #include "broker/service/rpc/brokers.h"
 
-// The keeper's channel to another loop's copy of the vhost.
+// The topology writer's channel to another loop's copy of the vhost.
 struct amqp_copy {
-    struct amqp_keeper *keeper;
+    struct amqp_writer *writer;
     struct amqp_vhost *vhost;  // NULL: that loop has none
     bool has_snapshot;
     struct rt_buf unsent;
@@ -29,9 +30,9 @@ struct amqp_record_watch {
     void (*told)(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes);
 };
 
-struct amqp_keeper {
+struct amqp_writer {
     struct amqp_server *server;
-    struct amqp_vhost *vhost;  // NULL: the keeper has ended
+    struct amqp_vhost *vhost;  // NULL: the topology writer has ended
     rt_err end;
     struct broker_document_watch space_watch;
     bool space_exists;
@@ -79,42 +80,42 @@ struct amqp_keeper {
     struct amqp_copy copies[];  // by loop
 };
 
-static inline void amqp_keeper_step_soon(struct amqp_keeper *keeper) {
-    rt_flush_later(keeper->server->loop, &keeper->step);
+static inline void amqp_writer_step_soon(struct amqp_writer *writer) {
+    rt_flush_later(writer->server->loop, &writer->step);
 }
 
-// keeper.c. Returns the first loop's vhost, with a keeper. `space` is valid.
-struct amqp_vhost *amqp_keeper_ensure(struct amqp_server *server, struct rt_bytes space);
-void amqp_keeper_end(struct amqp_keeper *keeper, rt_err reason);
+// writer.c. Returns the first loop's vhost, with a topology writer. `space` is valid.
+struct amqp_vhost *amqp_writer_ensure(struct amqp_server *server, struct rt_bytes space);
+void amqp_writer_end(struct amqp_writer *writer, rt_err reason);
 
 // jobs.c
 void amqp_job_receive(struct rt_task *task);
 // Deletes a queue with a job that waits through any outage.
-void amqp_jobs_delete_queue(struct amqp_keeper *keeper, struct rt_bytes name, uint64_t id);
-void amqp_jobs_advance(struct amqp_keeper *keeper);
+void amqp_jobs_delete_queue(struct amqp_writer *writer, struct rt_bytes name, uint64_t id);
+void amqp_jobs_advance(struct amqp_writer *writer);
 // Finishes the cascading jobs whose changes were made up to this clock.
-void amqp_jobs_end_cascades(struct amqp_keeper *keeper, uint64_t clock);
-// Fails the jobs that have waited too long, or all jobs of a keeper that has ended.
-void amqp_jobs_expire(struct amqp_keeper *keeper);
+void amqp_jobs_end_cascades(struct amqp_writer *writer, uint64_t clock);
+// Fails the jobs that have waited too long, or all jobs of a topology writer that has ended.
+void amqp_jobs_expire(struct amqp_writer *writer);
 // Whether a wait for the metadata service that began at `since_ns` has to end.
 bool amqp_wait_is_over(const struct amqp_server *server, uint64_t since_ns);
 void amqp_jobs_answer(struct rt_list *jobs);
 
 // sweep.c: deletes unused auto-delete exchanges, orphans and discarded tombstones.
-void amqp_sweep_run(struct amqp_keeper *keeper);
+void amqp_sweep_run(struct amqp_writer *writer);
 
 // announcing.c
 #define AMQP_SYNC_HANDLER "amqp.sync"  // A request is the namespace.
-void amqp_announcing_init(struct amqp_keeper *keeper);
+void amqp_announcing_init(struct amqp_writer *writer);
 // Begins a round for the unannounced jobs, unless one is under way.
-void amqp_announcing_run(struct amqp_keeper *keeper);
-void amqp_announcing_stop(struct amqp_keeper *keeper);
+void amqp_announcing_run(struct amqp_writer *writer);
+void amqp_announcing_stop(struct amqp_writer *writer);
 
 // copies.c
-void amqp_copies_queue_change(struct amqp_keeper *keeper,
+void amqp_copies_queue_change(struct amqp_writer *writer,
                               const struct broker_folder_record *change);
 // Begins a round, unless one is under way. It answers the finished jobs at its end.
-void amqp_copies_flush(struct amqp_keeper *keeper);
+void amqp_copies_flush(struct amqp_writer *writer);
 
 // travel.c
 void amqp_travel_open(struct amqp_server *server);

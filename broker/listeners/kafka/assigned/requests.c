@@ -1,4 +1,4 @@
-#include "broker/listeners/kafka/assigned/questions.h"
+#include "broker/listeners/kafka/assigned/requests.h"
 
 static const struct broker_refusal malformed = {BROKER_REASON_OTHER,
                                                 "A call between brokers is malformed"};
@@ -23,17 +23,18 @@ const void *kafka_query_decode(const struct proto_kafka_table *table, struct rt_
 
 static void on_answered(struct broker_retried_call *call, const struct broker_refusal *refusal,
                         struct rt_bytes bytes) {
-    struct kafka_question *self = rt_container_of(call, struct kafka_question, call);
+    struct kafka_query *self = rt_container_of(call, struct kafka_query, call);
     const void *answer =
         refusal ? NULL : kafka_query_decode(self->answer_table, bytes, self->arena, &refusal);
     self->done(self, refusal, answer);
 }
 
-void kafka_query_send(struct kafka_question *question, const struct proto_kafka_table *table,
+void kafka_query_send(struct kafka_query *access_query, const struct proto_kafka_table *table,
                       const void *value) {
-    if (table) question->call.remote.bytes = kafka_query_encode(table, value, question->arena);
-    question->call.done = on_answered;
-    broker_retried_call_start(question->server->service, &question->call);
+    if (table)
+        access_query->call.remote.bytes = kafka_query_encode(table, value, access_query->arena);
+    access_query->call.done = on_answered;
+    broker_retried_call_start(access_query->server->service, &access_query->call);
 }
 
 const void *kafka_query_read(struct broker_remote_request *request,

@@ -3,26 +3,26 @@
 // admin clients report such an error to the user.
 //
 // Loop: that of the server.
-#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_QUESTIONS_H
-#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_QUESTIONS_H
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_REQUESTS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_REQUESTS_H
 
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/service/rpc/retry.h"
 
-enum { KAFKA_QUESTION_TIMEOUT_MS = 15000 };
+enum { KAFKA_REQUEST_TIMEOUT_MS = 15000 };
 
 // A request to a coordinator, owned by the caller. What it points to is borrowed until `done`.
-struct kafka_question {
+struct kafka_query {
     struct kafka_server *server;
     struct broker_retried_call call;  // the caller sets `retry_ms`, the handler and its key
     const struct proto_kafka_table *answer_table;
     struct rt_arena *arena;  // of the answer
     // Runs once, in a later turn, with either a refusal or an answer.
-    void (*done)(struct kafka_question *question, const struct broker_refusal *refusal,
+    void (*done)(struct kafka_query *access_query, const struct broker_refusal *refusal,
                  const void *answer);
 };
 // If `table` is NULL, the call has no payload.
-void kafka_query_send(struct kafka_question *question, const struct proto_kafka_table *table,
+void kafka_query_send(struct kafka_query *access_query, const struct proto_kafka_table *table,
                       const void *value);
 
 struct rt_bytes kafka_query_encode(const struct proto_kafka_table *table, const void *value,

@@ -1,4 +1,4 @@
-#include "broker/listeners/kafka/operating/questions.h"
+#include "broker/listeners/kafka/operating/requests.h"
 
 #include <string.h>
 

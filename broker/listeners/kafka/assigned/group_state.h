@@ -2,8 +2,8 @@
 // decide, follows the topics, makes plans and removes members that are late.
 //
 // Loop: the coordinator's.
-#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_KEEPER_H
-#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_KEEPER_H
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_GROUP_STATE_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_GROUP_STATE_H
 
 #include "broker/listeners/kafka/assigned/reconcile.h"
 #include "broker/listeners/kafka/groups/calls.h"
@@ -28,7 +28,7 @@ struct kafka_beat_call {
     bool awaits_plan, has_waited, tells_assignment;
 };
 
-struct kafka_keeper {
+struct kafka_group_state {
     struct coord_group *group;
     struct kafka_roster roster;
     struct kafka_share_change *change;  // no member joins while it is under way
@@ -45,18 +45,19 @@ struct kafka_keeper {
     bool is_writing, is_converting, is_looking, has_lookup_failed;
 };
 
-// Handles a heartbeat, and ends `call` now or later. The group's state is a struct kafka_keeper.
-void kafka_keeper_queue_heartbeat(struct kafka_group_call *call, struct kafka_beat_call *beat);
-void kafka_keeper_withdraw(struct kafka_group_call *call);  // forgets the call's heartbeat
+// Handles a heartbeat, and ends `call` now or later. The group's state is a struct
+// kafka_group_state.
+void kafka_group_state_queue_heartbeat(struct kafka_group_call *call, struct kafka_beat_call *beat);
+void kafka_group_state_withdraw(struct kafka_group_call *call);  // forgets the call's heartbeat
 // Stores records that remove members, then ends the call. Only within the call's `run`.
-void kafka_keeper_remove_members(struct kafka_group_call *call, const struct broker_record *records,
-                                 size_t count);
+void kafka_group_state_remove_members(struct kafka_group_call *call,
+                                      const struct broker_record *records, size_t count);
 
 // For struct coord_group_kind.
-struct kafka_keeper *kafka_keeper_new(struct coord_group *group, bool is_shared);
-rt_err kafka_keeper_apply(struct coord_group *group, const struct broker_record *record);
-void kafka_keeper_start(struct coord_group *group);
-void kafka_keeper_close(struct coord_group *group);
-struct coord_group_summary kafka_keeper_summarize(const struct coord_group *group);
+struct kafka_group_state *kafka_group_state_new(struct coord_group *group, bool is_shared);
+rt_err kafka_group_state_apply(struct coord_group *group, const struct broker_record *record);
+void kafka_group_state_start(struct coord_group *group);
+void kafka_group_state_close(struct coord_group *group);
+struct coord_group_summary kafka_group_state_summarize(const struct coord_group *group);
 
 #endif
