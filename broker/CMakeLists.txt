@@ -5,4 +5,4 @@ gem_library(gem_broker_base
         types/admin_reply.c types/messaging.c types/pulsar_codes.c types/refusal.c types/schema.c types/topic_loop.c types/topic_settings.c
     DEPENDS gem_meta_client gem_proto gem_runtime)
 
-gem_folders(forms storage config auth cluster catalog topic balancer parts coordinators service backup standby health listeners http node proxy mqtt_front)
+gem_folders(forms storage config auth cluster catalog topic balancer features coordinators service backup standby health listeners http node proxy mqtt_front)

@@ -32,7 +32,7 @@ endfunction()
 function(gem_ban_calls name)
     cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY "${PROJECT_SOURCE_DIR}"
         OUTPUT_VARIABLE folder)
-    if(TARGET gem_precompiled AND folder MATCHES "^broker/(topic|parts|service|http|node)(/|$)")
+    if(TARGET gem_precompiled AND folder MATCHES "^broker/(topic|features|service|http|node)(/|$)")
         target_precompile_headers(${name} REUSE_FROM gem_precompiled_topic)
     elseif(TARGET gem_precompiled AND folder MATCHES "^(meta|bookie|broker|cli)(/|$)")
         target_precompile_headers(${name} REUSE_FROM gem_precompiled)

@@ -36,8 +36,8 @@ LOG_READERS = {
     LOG_FOLDER + "readers/scattered_read.c",
     # They hand whole reads to other code, or share a callback with reads of the compacted ledger.
     "broker/http/search/walk.c",
-    "broker/parts/offsets/walk.c",
-    "broker/parts/replication/replicator_read.c",
+    "broker/features/offsets/walk.c",
+    "broker/features/replication/replicator_read.c",
     "broker/service/backlogs/state.c",
     "broker/service/fetch/topic_read.c",
     "broker/topic/dispatch.c",

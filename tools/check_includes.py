@@ -58,7 +58,7 @@ ORDER = {
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
 APART = {
-    "broker/parts": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
+    "broker/features": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
                      "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h",
                      "dedup/move_mark.h", "replication/settling.h", "replication/policy.h",

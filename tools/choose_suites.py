@@ -32,7 +32,7 @@ TIERS = {
     "broker": ("broker/", "client/"),
     "cli": ("cli/", "client/", "broker/config/", "runtime/config/"),
     "clients": ("broker/listeners/", "broker/service/", "broker/http/", "client/", "cli/", "proto/pulsar/", "cmake/"),
-    "listeners": ("broker/listeners/", "broker/service/", "broker/topic/", "broker/parts/", "proto/pulsar/"),
+    "listeners": ("broker/listeners/", "broker/service/", "broker/topic/", "broker/features/", "proto/pulsar/"),
     "storage": ("bookie/", "meta/", "broker/storage/", "k8s/keeper/", "proto/bookkeeper/", "proto/zookeeper/"),
 }
 PRODUCT = ("bookie/", "broker/", "cli/", "client/", "cmake/", "k8s/", "meta/", "proto/", "runtime/")

@@ -1,4 +1,4 @@
-// The offset of an entry, as fields of its broker entry metadata (broker/parts/offsets). Pure.
+// The offset of an entry, as fields of its broker entry metadata (broker/features/offsets). Pure.
 //
 //   1000  varint  the offset of the entry's first message
 //   1001  varint  one more than `timestamp_bound`

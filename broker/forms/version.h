@@ -1,8 +1,8 @@
 // Which of two values of a key is the newer one, if clusters replicate to each other. Compaction,
 // retained messages and global policies all use this comparison. Pure.
 //
-// Each entry of a replicated topic has the time of the topic's clock (broker/parts/clock.h), which
-// never falls, and is later than all times that have arrived. A copy also has the time of its
+// Each entry of a replicated topic has the time of the topic's clock (broker/features/clock.h),
+// which never falls, and is later than all times that have arrived. A copy also has the time of its
 // original. So all clusters order the values alike, in whichever order they get them.
 //
 //   broker entry metadata  1003  varint  the topic's clock, in microseconds

@@ -42,7 +42,7 @@ gem_library(gem_broker_admin
         trace/trace_call.c trace/trace_events.c trace/trace_ids.c trace/trace_states.c
         transactions/topic_transactions.c transactions/transaction_positions.c transactions/transactions.c
     DEPENDS gem_broker_health gem_broker_backup gem_broker_backup_format gem_broker_restore gem_broker_definitions gem_broker_documents gem_broker_reach gem_broker_mirrors gem_broker_leases gem_broker_offsets gem_broker_manage gem_broker_topic_policies
-        gem_autorecovery gem_broker_transactions gem_broker_console gem_broker_websocket gem_broker_compaction gem_broker_avro gem_broker_auth gem_broker_schemas gem_broker_load_manager gem_broker_owners gem_broker_config gem_broker_parts gem_broker_topic gem_meta_client gem_runtime gem::jansson)
+        gem_autorecovery gem_broker_transactions gem_broker_console gem_broker_websocket gem_broker_compaction gem_broker_avro gem_broker_auth gem_broker_schemas gem_broker_load_manager gem_broker_owners gem_broker_config gem_broker_features gem_broker_topic gem_meta_client gem_runtime gem::jansson)
 
 gem_folders(console)
 gem_administrative(gem_broker_admin EXCEPT "^(call|metrics|search|stats|topics)/")

@@ -4,7 +4,7 @@
 #define GEMINGA_BROKER_MQTT_FRONT_CONFIG_H
 
 #include "broker/listeners/mqtt/core/endpoints.h"
-#include "broker/parts/replication/cluster_data.h"
+#include "broker/features/replication/cluster_data.h"
 
 struct mqtt_host_config {
     struct broker_config shared;  // the first member, so that its rows keep their offsets

@@ -1,5 +1,5 @@
 // Names of the topics that hold messages for another topic: half messages
-// (broker/parts/queues/halves) and delayed ones (broker/parts/queues/scheduled). Pure.
+// (broker/features/queues/halves) and delayed ones (broker/features/queues/scheduled). Pure.
 //
 // The STAGING TOPIC `__half.GROUP.TOPIC` holds the half messages of a group of producers for its
 // TARGET, the topic TOPIC of the same namespace. GROUP has no dot. `__half.GROUP.TOPIC-DLQ` is an

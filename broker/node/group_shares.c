@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/node/rate_shares.h"
-#include "broker/parts/groups/groups.h"
+#include "broker/features/groups/groups.h"
 
 enum { ROUND_MS = 1000, IDLE_ROUND_MS = 5000 };  // IDLE_ROUND_MS: while no topic is in a group
 

@@ -17,7 +17,7 @@
 #include "broker/node/rate_shares.h"
 #include "broker/node/scalable_guard.h"
 #include "broker/node/shard.h"
-#include "broker/parts/former_standby/namespaces.h"
+#include "broker/features/former_standby/namespaces.h"
 #include "broker/records/recovery.h"
 #include "broker/service/manage/management.h"
 #include "meta/client/migration.h"

@@ -4,7 +4,7 @@
 
 #include "broker/auth/own_login.h"
 #include "broker/catalog/topic_policies/migration.h"
-#include "broker/parts/replication/cluster_data.h"
+#include "broker/features/replication/cluster_data.h"
 #include "runtime/log.h"
 
 enum { TIMEOUT_MS = 60000 };

@@ -7,13 +7,13 @@
 #include "broker/listeners/amqp/topology/queue_records.h"
 #include "broker/node/listener_table.h"
 #include "broker/node/rate_shares.h"
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offload/pressure.h"
-#include "broker/parts/parts.h"
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/replication/shadow_access.h"
-#include "broker/parts/upkeep/purge.h"
-#include "broker/parts/upkeep/upkeep.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/offload/pressure.h"
+#include "broker/features/features.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/replication/shadow_access.h"
+#include "broker/features/upkeep/purge.h"
+#include "broker/features/upkeep/upkeep.h"
 #include "broker/storage/backup/source.h"
 #include "broker/standby/objects.h"
 #include "broker/storage/offload/custody.h"
@@ -200,7 +200,7 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     shard->count = shard_count;
     shard->storage.tails.bytes_max /= shard_count;
     offload_configure(shard, index);
-    broker_topics_init(&shard->topics, &shard->storage, broker_parts);
+    broker_topics_init(&shard->topics, &shard->storage, broker_features);
     topics_configure(shard);
     if (shard->config.transacts) broker_shard_start_txns(shard, index);
     shard->is_open = true;

@@ -8,7 +8,7 @@
 
 #include "broker/catalog/policies/dynamic.h"
 #include "broker/node/role_guard.h"
-#include "broker/parts/upkeep/orphans.h"
+#include "broker/features/upkeep/orphans.h"
 #include "broker/service/service.h"
 #include "broker/storage/backup/refill.h"
 #include "broker/topic/topic.h"

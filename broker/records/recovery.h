@@ -3,8 +3,8 @@
 //
 // The record is written before any broker of the recovered cluster starts, and each broker reads it
 // once. It stays until the next recovery replaces it, so a log can react at any later load. Ledger
-// ids, not clocks, tell whether an entry is from before the cut. parts/recovery/README.md lists the
-// reactions.
+// ids, not clocks, tell whether an entry is from before the cut. features/recovery/README.md lists
+// the reactions.
 #ifndef GEMINGA_BROKER_RECORDS_RECOVERY_H
 #define GEMINGA_BROKER_RECORDS_RECOVERY_H
 

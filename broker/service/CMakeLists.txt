@@ -63,6 +63,6 @@ gem_library(gem_broker_service
         tenants/reports.c
         tenants/stored_topics.c
         tenants/tenant_list.c
-    DEPENDS gem_broker_transactions gem_broker_parts gem_broker_schemas gem_broker_auth gem_broker_owners gem_broker_topic gem_client gem_proto gem_runtime)
+    DEPENDS gem_broker_transactions gem_broker_features gem_broker_schemas gem_broker_auth gem_broker_owners gem_broker_topic gem_client gem_proto gem_runtime)
 gem_planted_bugs(gem_broker_service attach/publishing.c)
 gem_folders(net manage documents definitions handles reader fetch offsets leases machines rpc backlogs holds mirrors groups reach transactions)

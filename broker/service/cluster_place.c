@@ -2,7 +2,7 @@
 
 #include "broker/catalog/policies/namespaces.h"
 #include "broker/names/tenant.h"
-#include "broker/parts/recovery/recovery.h"
+#include "broker/features/recovery/recovery.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
 

@@ -18,8 +18,8 @@ static void watches_forget(struct broker_common *common) {
     rt_free(rt_container_of(common, struct lookout, common));
 }
 
-static const struct broker_part_kind lookout_kind = {.name = "regions",
-                                                     .on_loop_stop = watches_forget};
+static const struct broker_feature_kind lookout_kind = {.name = "regions",
+                                                        .on_loop_stop = watches_forget};
 
 static void watch_add(struct broker_service *service, struct broker_namespace_watch *watch) {
     rt_list_init(&watch->link);

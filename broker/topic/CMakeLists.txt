@@ -22,7 +22,7 @@ gem_library(gem_broker_topic
         log_rules.c
         messages.c
         topic_policies.c
-        part.c
+        feature.c
         pieces.c
         place.c
         properties.c

@@ -62,8 +62,8 @@ static void enter(struct broker_topic *topic, struct broker_producer *producer) 
     producer->topic_epoch = self->epoch;
     producer->has_topic_epoch = self->has_epoch;
     producer->last_sequence = -1;
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->on_producer_added) part->kind->on_producer_added(part, producer);
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->on_producer_added) feature->kind->on_producer_added(feature, producer);
     }
     producer->events->ready(producer);
 }
@@ -86,8 +86,9 @@ void broker_topic_produced(struct broker_producer *producer) {
     struct broker_admission *self = &topic->admission;
     bool was_in = producer->state >= BROKER_PRODUCER_CLAIMING;
     if (was_in) count_out(topic, producer);
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->on_producer_removed) part->kind->on_producer_removed(part, producer);
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->on_producer_removed)
+            feature->kind->on_producer_removed(feature, producer);
     }
     if (self->alone == producer) self->alone = NULL;
     rt_list_remove(&producer->link);
@@ -264,7 +265,7 @@ static struct broker_refusal refusal_of(const struct broker_topic *topic,
     if (topic->settings.requires_encryption && !producer->is_encrypted && !producer->is_replicator)
         return (struct broker_refusal){BROKER_REASON_NOT_ENCRYPTED,
                                        "Encryption is required in this topic"};
-    const struct broker_part_kind *const *kind = topic->topics->parts;
+    const struct broker_feature_kind *const *kind = topic->topics->features;
     for (struct broker_refusal refusal; *kind; kind++) {
         if ((*kind)->reject_producer && (*kind)->reject_producer(topic, producer, &refusal))
             return refusal;
@@ -306,8 +307,9 @@ static bool jumps_the_queue(const struct broker_admission *self,
 
 // Whether all parts of the topic are ready for this producer. If not, broker_topic_admit follows.
 static bool is_admitted(const struct broker_topic *topic, const struct broker_producer *producer) {
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->is_producer_ready && !part->kind->is_producer_ready(part, producer))
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->is_producer_ready &&
+            !feature->kind->is_producer_ready(feature, producer))
             return false;
     }
     return true;
@@ -359,7 +361,7 @@ void broker_topic_produce(struct broker_topic *topic, struct broker_producer *pr
     producer->state = BROKER_PRODUCER_ARRIVING;
     rt_list_init(&producer->publishes);
     rt_list_push_back(&topic->admission.arriving, &producer->link);
-    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+    for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         if ((*kind)->before_producer_add) (*kind)->before_producer_add(topic, producer);
     }
     look_again(topic);

@@ -185,10 +185,11 @@ static void limit_reasons_add(const struct broker_subscription *subscription, st
         reason_add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_ACK_STATE});
     // A feature may have a rate limit of its own, or wait for its log. Its other reasons matter
     // only without others.
-    for (const struct broker_part *part = topic->parts; part && !wait_ns; part = part->next) {
+    for (const struct broker_feature *feature = topic->features; feature && !wait_ns;
+         feature = feature->next) {
         struct broker_blocked_reason why;
-        if (part->kind->get_blocked_reason &&
-            part->kind->get_blocked_reason(part, subscription, &why) &&
+        if (feature->kind->get_blocked_reason &&
+            feature->kind->get_blocked_reason(feature, subscription, &why) &&
             (why.block == BROKER_BLOCK_RATE || why.block == BROKER_BLOCK_RETRY_LOG))
             reason_add(list, why);
     }
@@ -200,10 +201,10 @@ static void other_reasons_add(const struct broker_subscription *subscription, st
     const struct broker_topic *topic = subscription->topic;
     bool is_shared = broker_subscription_is_shared(subscription);
     uint64_t unacked = is_shared ? subscription->unacked : backlog;
-    for (const struct broker_part *part = topic->parts; part; part = part->next) {
+    for (const struct broker_feature *feature = topic->features; feature; feature = feature->next) {
         struct broker_blocked_reason why;
-        if (part->kind->get_blocked_reason &&
-            part->kind->get_blocked_reason(part, subscription, &why) &&
+        if (feature->kind->get_blocked_reason &&
+            feature->kind->get_blocked_reason(feature, subscription, &why) &&
             why.block != BROKER_BLOCK_MOVE_STUCK && why.block != BROKER_BLOCK_OUTRANKED)
             reason_add(list, why);
     }
@@ -219,10 +220,11 @@ static void other_reasons_add(const struct broker_subscription *subscription, st
 // Adds the reasons of this kind that features give.
 static void feature_reasons_add(const struct broker_subscription *subscription, struct list *list,
                                 enum broker_block block) {
-    for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
+    for (const struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
         struct broker_blocked_reason why;
-        if (part->kind->get_blocked_reason &&
-            part->kind->get_blocked_reason(part, subscription, &why) && why.block == block)
+        if (feature->kind->get_blocked_reason &&
+            feature->kind->get_blocked_reason(feature, subscription, &why) && why.block == block)
             reason_add(list, why);
     }
 }

@@ -38,7 +38,7 @@ struct broker_chunk_route {
     struct broker_consumer *consumer;
 };
 
-static const struct broker_part_kind note_kind = {.name = "chunks"};
+static const struct broker_feature_kind note_kind = {.name = "chunks"};
 
 bool broker_chunk_read(const struct broker_entry_facts *facts, struct broker_chunk *chunk) {
     struct rt_reader r = rt_reader_over(facts->parts.metadata);
@@ -206,8 +206,10 @@ static void copies_review(struct broker_chunking *self, const struct broker_loos
 static bool is_kept_by_feature(struct broker_subscription *subscription,
                                struct broker_chunk_key key, uint64_t ordinal) {
     key.slot = 0;
-    for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->is_chunk_needed && part->kind->is_chunk_needed(subscription, &key, ordinal))
+    for (const struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->is_chunk_needed &&
+            feature->kind->is_chunk_needed(subscription, &key, ordinal))
             return true;
     }
     return false;

@@ -26,7 +26,7 @@
 #define GEMINGA_BROKER_TOPIC_CHUNKS_H
 
 #include "broker/topic/entry.h"
-#include "broker/topic/part.h"
+#include "broker/topic/feature.h"
 #include "broker/topic/subscription.h"
 #include "runtime/account.h"
 

@@ -99,7 +99,7 @@ void broker_topic_free_if_idle(struct broker_topic *topic) {
     broker_topic_retry_end(topic);
     broker_admission_fini(topic);
     broker_limits_fini(topic);
-    broker_parts_end(topic);
+    broker_features_end(topic);
     broker_whole_leave(topic);
     broker_walks_forget(topic);
     HASH_DEL(topics->items, topic);
@@ -121,8 +121,9 @@ void broker_topic_close(struct broker_topic *topic) {
     topic->state = BROKER_TOPIC_CLOSING;
     broker_topic_hold(topic);
     broker_admission_close(topic);
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->on_topic_close) part->kind->on_topic_close(part, topic->is_deleting);
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->on_topic_close)
+            feature->kind->on_topic_close(feature, topic->is_deleting);
     }
     broker_topic_resume(topic);
     HASH_ITER (hh, topic->subscriptions, subscription, next) {

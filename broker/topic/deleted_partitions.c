@@ -32,8 +32,8 @@ static void on_loop_stop(struct broker_common *common) {
     rt_free(self);
 }
 
-static const struct broker_part_kind kind = {.name = "deleted_partitions",
-                                             .on_loop_stop = on_loop_stop};
+static const struct broker_feature_kind kind = {.name = "deleted_partitions",
+                                                .on_loop_stop = on_loop_stop};
 
 // Returns whether the topic was in the table. If so, or if `adds`, it is the newest item now.
 static bool item_renew(struct broker_common *common, const struct broker_topic *topic, bool adds) {

@@ -136,7 +136,7 @@ static uint32_t delivery_prepare(struct broker_consumer *consumer,
     struct broker_redelivery *redelivery = NULL;
     HASH_FIND(hh, subscription->redeliveries, &ordinal, sizeof(ordinal), redelivery);
     delivery->redeliveries = redelivery ? redelivery->count : 0;
-    broker_parts_before_send(consumer, delivery);
+    broker_features_before_send(consumer, delivery);
     const struct managed_entry *entry = delivery->entry;
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_SENT, entry->ordinal, entry->ordinal,
                     .subscription = subscription, .consumer = consumer,

@@ -95,10 +95,11 @@ static void to_owner(struct broker_subscription *subscription, struct broker_del
         broker_keys_wait(keys, slot, entry->ordinal);
 }
 
-uint64_t broker_parts_next(const struct broker_subscription *subscription, uint64_t from) {
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->next_deliverable)
-            from = part->kind->next_deliverable(part, subscription, from);
+uint64_t broker_features_next(const struct broker_subscription *subscription, uint64_t from) {
+    for (struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->next_deliverable)
+            from = feature->kind->next_deliverable(feature, subscription, from);
     }
     return from;
 }
@@ -115,30 +116,31 @@ static bool is_wanted(const struct broker_subscription *subscription, uint64_t o
         return broker_ordinal_set_has(&subscription->again, ordinal);
     return subscription->reads == BROKER_READS_WAITING ||
            !broker_subscription_is_shared(subscription) ||
-           broker_parts_next(subscription, ordinal) == ordinal;
+           broker_features_next(subscription, ordinal) == ordinal;
 }
 
 // Asks all features what to do with an entry. The one that has read it from another place has asked
 // them before, but the answer of some changes with time.
-static enum broker_dispatch_decision parts_see(struct broker_subscription *subscription,
-                                               const struct managed_entry *entry,
-                                               const struct broker_entry_facts *facts) {
-    bool is_from_part = subscription->reading->is_from_part;
+static enum broker_dispatch_decision features_see(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
+    bool is_from_feature = subscription->reading->is_from_feature;
     const struct broker_topics *topics = subscription->topic->topics;
     enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
-    for (uint64_t rows = subscription->seeing_parts; rows && !decision; rows &= rows - 1) {
-        const struct broker_part_kind *kind = topics->parts[__builtin_ctzll(rows)];
-        if (!is_from_part || kind->filters_compacted)
+    for (uint64_t rows = subscription->seeing_features; rows && !decision; rows &= rows - 1) {
+        const struct broker_feature_kind *kind = topics->features[__builtin_ctzll(rows)];
+        if (!is_from_feature || kind->filters_compacted)
             decision = kind->filter_entry(subscription, entry, facts);
     }
     return decision;
 }
 
-static bool parts_hold(const struct broker_subscription *subscription, uint64_t ordinal,
-                       const struct broker_batch_acks **left) {
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->is_entry_withheld &&
-            part->kind->is_entry_withheld(part, subscription, ordinal, left))
+static bool features_hold(const struct broker_subscription *subscription, uint64_t ordinal,
+                          const struct broker_batch_acks **left) {
+    for (struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->is_entry_withheld &&
+            feature->kind->is_entry_withheld(feature, subscription, ordinal, left))
             return true;
     }
     return false;
@@ -188,12 +190,12 @@ static enum broker_dispatch_decision consumer_choose(struct broker_subscription 
                                                      struct broker_delivery *delivery,
                                                      struct broker_consumer **consumer) {
     enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
-    if (parts_hold(subscription, delivery->entry->ordinal, &delivery->batch))
+    if (features_hold(subscription, delivery->entry->ordinal, &delivery->batch))
         decision = BROKER_DISPATCH_DEFER;
     else if (!has_keys(subscription) && !(*consumer = recipient(subscription)))
         decision = BROKER_DISPATCH_WAIT;
     else if (subscription->is_filtered)
-        decision = broker_parts_select_consumer(subscription, delivery, consumer);
+        decision = broker_features_select_consumer(subscription, delivery, consumer);
     if (decision == BROKER_DISPATCH_DEFER)
         waiting_drop(subscription, delivery->entry, delivery->facts);
     return decision;
@@ -225,7 +227,7 @@ static bool entry_dispatch(struct broker_subscription *subscription,
         !broker_mixed_keys_admit(subscription, entry, &facts, scratch))
         return false;
     enum broker_dispatch_decision decision =
-        is_message ? parts_see(subscription, entry, &facts) : BROKER_DISPATCH_SKIP;
+        is_message ? features_see(subscription, entry, &facts) : BROKER_DISPATCH_SKIP;
     struct broker_delivery delivery = {
         .entry = entry, .facts = &facts, .batch = broker_acks_batch(acks, entry->ordinal)};
     if (!decision) decision = consumer_choose(subscription, &delivery, &consumer);
@@ -429,7 +431,7 @@ static uint64_t next_open(const struct broker_subscription *subscription, uint64
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     uint64_t ordinal, open = broker_acks_next_open(acks, from);
     if (!broker_subscription_is_shared(subscription)) return open;
-    while ((ordinal = broker_parts_next(subscription, open)) != open)
+    while ((ordinal = broker_features_next(subscription, open)) != open)
         open = broker_acks_next_open(acks, ordinal);
     return open;
 }
@@ -466,7 +468,7 @@ static void gap_pass(struct broker_subscription *subscription) {
     const struct managed_entry *next = &subscription->reading->read.entries[subscription->read_at];
     uint64_t ordinal = next[-1].ordinal;
     if (next->ordinal == ordinal + 1 || subscription->reads != BROKER_READS_NEW ||
-        subscription->reading->is_from_part || !broker_subscription_is_shared(subscription))
+        subscription->reading->is_from_feature || !broker_subscription_is_shared(subscription))
         return;
     while ((ordinal = next_open(subscription, ordinal + 1)) < next->ordinal)
         broker_subscription_mark_due(subscription, ordinal);
@@ -484,11 +486,12 @@ static void read_start(struct broker_subscription *subscription, enum broker_rea
     unsigned max = reads_far ? FAR_COUNT_MAX : READ_COUNT_MAX;
     read->count_max = count < max ? (unsigned)count : max;
     read->is_shared = !reads_far || needs_cache(subscription);
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        bool is_new = reads == BROKER_READS_NEW && part->kind->override_read;
-        subscription->reading->is_from_part =
-            is_new && part->kind->override_read(part, subscription, read, on_read);
-        if (subscription->reading->is_from_part) return;
+    for (struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        bool is_new = reads == BROKER_READS_NEW && feature->kind->override_read;
+        subscription->reading->is_from_feature =
+            is_new && feature->kind->override_read(feature, subscription, read, on_read);
+        if (subscription->reading->is_from_feature) return;
     }
     if (read->first <= last && reads == BROKER_READS_NEW && is_sparse(subscription, read, last))
         return sparse_start(subscription, count, last);
@@ -517,12 +520,13 @@ static void again_start(struct broker_subscription *subscription, uint64_t first
 }
 
 // Returns whether a feature may have changed `again`.
-static bool parts_before_read(struct broker_subscription *subscription) {
+static bool features_before_read(struct broker_subscription *subscription) {
     bool is_called = false;
     if (!broker_subscription_is_shared(subscription)) return false;
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (!part->kind->before_shared_read) continue;
-        part->kind->before_shared_read(part, subscription);
+    for (struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (!feature->kind->before_shared_read) continue;
+        feature->kind->before_shared_read(feature, subscription);
         is_called = true;
     }
     return is_called;
@@ -535,7 +539,7 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
         return read_start(subscription, BROKER_READS_WAITING, ordinal,
                           subscription->next - ordinal);
     ordinal = next_again(subscription);
-    if (parts_before_read(subscription)) ordinal = next_again(subscription);
+    if (features_before_read(subscription)) ordinal = next_again(subscription);
     if (ordinal && ordinal <= last) return again_start(subscription, ordinal, (uint64_t)permits);
     if (subscription->is_filtered) permits = FAR_COUNT_MAX;
     if (has_keys(subscription)) {
@@ -607,8 +611,10 @@ static void dispatch(struct rt_account_wait *turn) {
     if (subscription->is_reading || subscription->is_fenced) return;
     end_tell(subscription);
     if (subscription->has_oversized) broker_oversized_review(subscription);
-    for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->is_dispatch_paused && part->kind->is_dispatch_paused(part, subscription))
+    for (const struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->is_dispatch_paused &&
+            feature->kind->is_dispatch_paused(feature, subscription))
             return;
     }
     bool has_rate = broker_subscription_has_rate(subscription);
@@ -643,16 +649,16 @@ static void dispatch_run(struct rt_flush *flush) {
     rt_account_work_end(account, loop);
 }
 
-uint64_t broker_parts_seeing(const struct broker_topics *topics) {
+uint64_t broker_features_seeing(const struct broker_topics *topics) {
     uint64_t rows = 0;
-    for (unsigned i = 0; topics->parts[i]; i++) {
+    for (unsigned i = 0; topics->features[i]; i++) {
         assert(i < 64);
-        if (topics->parts[i]->filter_entry) rows |= UINT64_C(1) << i;
+        if (topics->features[i]->filter_entry) rows |= UINT64_C(1) << i;
     }
     return rows;
 }
 
 void broker_dispatch_init(struct broker_subscription *subscription) {
-    subscription->seeing_parts = broker_parts_seeing(subscription->topic->topics);
+    subscription->seeing_features = broker_features_seeing(subscription->topic->topics);
     rt_flush_init(&subscription->dispatch, dispatch_run, "broker.dispatch");
 }

@@ -31,7 +31,7 @@ static bool position_read(struct rt_bytes text, struct proto_ml_position *positi
 bool broker_entry_dated_source(struct rt_bytes metadata, struct proto_ml_position *source,
                                uint64_t *ledger_ms) {
     enum { KEY = 1, VALUE = 2, LEDGER_DATE = 1000 };
-    struct proto_pb_item item, part;
+    struct proto_pb_item item, feature;
     struct rt_reader r = rt_reader_over(metadata);
     struct rt_bytes position = {0};
     while (proto_pb_next(&r, &item)) {
@@ -39,10 +39,11 @@ bool broker_entry_dated_source(struct rt_bytes metadata, struct proto_ml_positio
         struct rt_bytes key = {0}, value = {0};
         uint64_t date = 0;
         struct rt_reader pair = rt_reader_over(item.bytes);
-        while (proto_pb_next(&pair, &part)) {
-            if (part.number == KEY) key = part.bytes;
-            if (part.number == VALUE) value = part.bytes;
-            if (part.number == LEDGER_DATE && part.wire == PROTO_PB_VARINT) date = part.value;
+        while (proto_pb_next(&pair, &feature)) {
+            if (feature.number == KEY) key = feature.bytes;
+            if (feature.number == VALUE) value = feature.bytes;
+            if (feature.number == LEDGER_DATE && feature.wire == PROTO_PB_VARINT)
+                date = feature.value;
         }
         if (!rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_SOURCE_PROPERTY))) continue;
         position = value;

@@ -1,5 +1,5 @@
 // Events in the life of entries. The core and the features report them, and features that keep a
-// history listen (`on_entry_event` in part.h). A topic without such a feature pays one test for
+// history listen (`on_entry_event` in feature.h). A topic without such a feature pays one test for
 // each.
 //
 // Loop: the topic's.

@@ -26,7 +26,7 @@ static void load_complete(struct broker_topic *topic) {
     topic->state = BROKER_TOPIC_READY;
     topic->topics->loading_count--;
     broker_topic_hold(topic);
-    if (!has_failed) broker_topic_parts_configure(topic);
+    if (!has_failed) broker_topic_features_configure(topic);
     broker_topic_waits_end(topic);
     loading_end(topic);
     if (has_failed || topic->topics->is_closing || topic->is_evicted) broker_topic_close(topic);
@@ -67,7 +67,7 @@ static void on_lost(struct managed_events *events, rt_err err) {
 
 static void on_rolled(struct managed_events *events) {
     struct broker_topic *topic = rt_container_of(events, struct broker_topic, events);
-    const struct broker_part_kind *const *kind = topic->topics->parts;
+    const struct broker_feature_kind *const *kind = topic->topics->features;
     for (; *kind && topic->state == BROKER_TOPIC_READY; kind++) {
         if ((*kind)->on_ledger_rollover) (*kind)->on_ledger_rollover(topic);
     }
@@ -99,7 +99,7 @@ static void missing_topic_fail(struct broker_topic *topic) {
 // Features are asked again after each conversion, until none is left.
 void broker_topic_converted(struct broker_topic *topic) {
     struct rt_buf path = {0};
-    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+    for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         if (!topic->err && (*kind)->migrate_stored_data && (*kind)->migrate_stored_data(topic))
             return;
     }

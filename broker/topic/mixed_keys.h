@@ -2,10 +2,10 @@
 // default.
 //
 // A topic with such a subscription splits these batches before it stores them
-// (broker/parts/queues/split). Those that were stored before, and encrypted ones, stay whole. They
-// cannot be divided among consumers either: an id does not say which part it acknowledges. So the
-// subscription merges its slots (keys.h), and one consumer gets all entries in order. Behind the
-// last such batch, dispatch waits for that consumer's acknowledgements and separates the slots.
+// (broker/features/queues/split). Those that were stored before, and encrypted ones, stay whole.
+// They cannot be divided among consumers either: an id does not say which part it acknowledges. So
+// the subscription merges its slots (keys.h), and one consumer gets all entries in order. Behind
+// the last such batch, dispatch waits for that consumer's acknowledgements and separates the slots.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_MIXED_KEYS_H
@@ -13,14 +13,14 @@
 
 #include "broker/forms/entry_facts.h"
 #include "broker/topic/messages.h"
-#include "broker/topic/part.h"
+#include "broker/topic/feature.h"
 #include "broker/topic/subscription.h"
 
 // The state of the feature that splits batches begins with this, and the topic points to it. It
 // tells dispatch which entries go by the key of their own metadata, without a look at their
 // messages.
 struct broker_trusted_keys {
-    struct broker_part part;
+    struct broker_feature feature;
     bool are_all;  // the user vouches for the producers; changes only while there is no consumer
     // Ordinals of entries that were checked as they were stored. Only in memory, since another
     // owner of the topic may check nothing.

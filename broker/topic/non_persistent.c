@@ -61,8 +61,8 @@ static void entry_deliver(struct broker_subscription *subscription,
         struct broker_consumer *consumer = chosen ? chosen : recipient_choose(subscription, facts);
         if (!consumer) return;
         if (subscription->is_filtered) {
-            if (broker_parts_select_consumer(subscription, &delivery, &consumer)) return;
-            broker_parts_before_send(consumer, &delivery);
+            if (broker_features_select_consumer(subscription, &delivery, &consumer)) return;
+            broker_features_before_send(consumer, &delivery);
             rest = delivery.rest;
         }
         if (is_chunk) broker_chunking_route_add(consumer, &chunk);
@@ -94,9 +94,9 @@ void broker_topic_pass_through(struct broker_topic *topic, const struct broker_e
     const struct managed_entry entry = {.payload = payload};  // every entry has the position 0:0
     struct broker_subscription *subscription = topic->subscriptions;
     struct broker_pieces *pieces = NULL;
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (!part->kind->on_nonpersistent_entry) continue;
-        struct broker_pieces *made = part->kind->on_nonpersistent_entry(part, facts, payload);
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (!feature->kind->on_nonpersistent_entry) continue;
+        struct broker_pieces *made = feature->kind->on_nonpersistent_entry(feature, facts, payload);
         assert(!made || !pieces);  // only one feature splits batches
         if (made) pieces = made;
     }

@@ -1,5 +1,5 @@
 // Pieces: the entries that are stored in place of a batch, one for each of its messages. A feature
-// makes them (BROKER_PUBLISH_SPLIT in part.h), and publish.c publishes each one and gives one
+// makes them (BROKER_PUBLISH_SPLIT in feature.h), and publish.c publishes each one and gives one
 // receipt for all.
 #ifndef GEMINGA_BROKER_TOPIC_PIECES_H
 #define GEMINGA_BROKER_TOPIC_PIECES_H

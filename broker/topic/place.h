@@ -1,6 +1,6 @@
 // Where a subscription with readCompacted is. Until the end of the last compaction it gets entries
-// of the compacted ledger (broker/parts/compaction). Their originals may have been deleted from the
-// log, and then they have no ordinals, so the place is a position.
+// of the compacted ledger (broker/features/compaction). Their originals may have been deleted from
+// the log, and then they have no ordinals, so the place is a position.
 //
 // A durable subscription stores `start` with the position of its cursor. It also remembers the
 // entries that it has dispatched: what lies before the first unacknowledged one was acknowledged or

@@ -23,12 +23,12 @@
 #define GEMINGA_BROKER_TOPIC_PRODUCER_H
 
 #include "broker/storage/log/managed.h"
-#include "broker/topic/part.h"
+#include "broker/topic/feature.h"
 #include "broker/topic/stats.h"
 #include "broker/types/messaging.h"
 #include "broker/types/refusal.h"
 
-// Bytes for the notes of all parts (broker/topic/part.h).
+// Bytes for the notes of all parts (broker/topic/feature.h).
 enum { BROKER_PRODUCER_NOTES = 16, BROKER_PUBLISH_NOTES = 96 };
 enum { BROKER_ENTRY_HEADROOM = 64 };  // bytes of the largest broker entry metadata
 
@@ -78,7 +78,7 @@ struct broker_producer {
     bool has_headroom;
     bool has_own_size_limit;  // its listener limits its messages, so `entry_size_max` applies
     bool stops_at_failure;    // no entry is stored behind a failed one, even with `is_unnumbered`
-    // Its receipts name offsets, and its batches may be `sequenced` (broker/parts/idempotence).
+    // Its receipts name offsets, and its batches may be `sequenced` (broker/features/idempotence).
     bool needs_offsets;
     // Result: the highest sequence id that the topic has stored for this producer name, or -1.
     int64_t last_sequence;
@@ -134,8 +134,8 @@ struct broker_publish;
 typedef void broker_publish_done_fn(struct broker_publish *publish, rt_err err);
 struct broker_publish {
     struct proto_ml_position position;  // of the stored entry; -1:-1: a duplicate, not stored
-    int64_t index;   // of its last message (broker/parts/entry_metadata.h); -1: it has none
-    int64_t offset;  // of its first message (broker/parts/offsets); -1: it has none
+    int64_t index;   // of its last message (broker/features/entry_metadata.h); -1: it has none
+    int64_t offset;  // of its first message (broker/features/offsets); -1: it has none
     struct broker_refusal refusal;           // set with RT_EREFUSED
     broker_publish_done_fn *done;            // private from here
     const struct broker_entry_facts *facts;  // valid while features are asked about the entry
@@ -144,7 +144,7 @@ struct broker_publish {
     struct broker_pieces *pieces;  // the split batch that the entry is part of; NULL: none
     struct broker_pieces *split;   // set with BROKER_PUBLISH_SPLIT: what replaces the entry
     struct broker_sequenced
-        *sequenced;  // for broker/parts/idempotence; NULL: it has no producer id
+        *sequenced;  // for broker/features/idempotence; NULL: it has no producer id
     struct managed_add add;
     struct broker_stored stored;
     uint64_t began_ns;

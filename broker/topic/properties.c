@@ -71,7 +71,7 @@ json_t *broker_topic_own_properties(const struct broker_topic *topic) {
 
 void broker_topic_properties_changed(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY) return;
-    broker_topic_parts_configure(topic);
+    broker_topic_features_configure(topic);
     broker_topic_wake(topic);
 }
 

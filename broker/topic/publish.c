@@ -55,9 +55,10 @@ static void refuse(struct broker_publish *publish, enum broker_reason reason, co
     over_later(publish, RT_EREFUSED);
 }
 
-static void parts_stored(struct broker_publish *publish, rt_err err) {
-    for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (part->kind->on_append_done) part->kind->on_append_done(part, publish, err);
+static void features_stored(struct broker_publish *publish, rt_err err) {
+    for (struct broker_feature *feature = publish->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->on_append_done) feature->kind->on_append_done(feature, publish, err);
     }
 }
 
@@ -70,7 +71,7 @@ static void stored_tell(const struct broker_publish *publish) {
 static void on_added(struct managed_add *add, rt_err err) {
     struct broker_publish *publish = rt_container_of(add, struct broker_publish, add);
     publish->position = add->position;
-    parts_stored(publish, err);
+    features_stored(publish, err);
     if (!err) {
         broker_stats_published(publish->topic, publish->producer, &publish->stored);
         broker_stats_written(publish->topic, publish->stored.bytes, publish->began_ns);
@@ -92,21 +93,24 @@ static bool is_encrypted(struct rt_bytes entry) {
 }
 
 // Tells the parts in front of `end` that the entry, which they let go on, is not stored.
-static void parts_undo(struct broker_publish *publish, const struct broker_part *end) {
-    for (struct broker_part *part = publish->topic->parts; part != end; part = part->next) {
-        if (part->kind->check_publish && part->kind->on_append_done)
-            part->kind->on_append_done(part, publish, RT_EREFUSED);
+static void features_undo(struct broker_publish *publish, const struct broker_feature *end) {
+    for (struct broker_feature *feature = publish->topic->features; feature != end;
+         feature = feature->next) {
+        if (feature->kind->check_publish && feature->kind->on_append_done)
+            feature->kind->on_append_done(feature, publish, RT_EREFUSED);
     }
 }
 
 // Asks the parts of the topic whether the entry is to be stored.
-static enum broker_publish_decision parts_decide(struct broker_publish *publish,
-                                                 struct rt_bytes entry) {
-    for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (!part->kind->check_publish) continue;
-        enum broker_publish_decision decision = part->kind->check_publish(part, publish, entry);
+static enum broker_publish_decision features_decide(struct broker_publish *publish,
+                                                    struct rt_bytes entry) {
+    for (struct broker_feature *feature = publish->topic->features; feature;
+         feature = feature->next) {
+        if (!feature->kind->check_publish) continue;
+        enum broker_publish_decision decision =
+            feature->kind->check_publish(feature, publish, entry);
         if (decision == BROKER_PUBLISH_CONTINUE) continue;
-        parts_undo(publish, part);
+        features_undo(publish, feature);
         return decision;
     }
     return BROKER_PUBLISH_CONTINUE;
@@ -189,8 +193,8 @@ static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     struct broker_append self = {
         .entry = entry,
         .metadata = rt_writer_over(memory + LABEL_HEAD_SIZE, sizeof(memory) - LABEL_HEAD_SIZE)};
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->before_append) part->kind->before_append(part, publish, &self);
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->before_append) feature->kind->before_append(feature, publish, &self);
     }
     assert(!rt_writer_failed(&self.metadata));
     bool is_as_sent = self.entry.data == entry.data;
@@ -237,7 +241,7 @@ static void pieces_submit(struct broker_publish *whole, struct broker_pieces *pi
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
     publish->facts = facts;
-    enum broker_publish_decision decision = parts_decide(publish, rt_slice_bytes(entry));
+    enum broker_publish_decision decision = features_decide(publish, rt_slice_bytes(entry));
     if (decision == BROKER_PUBLISH_WAIT) return hold_back(publish, entry);
     if (decision == BROKER_PUBLISH_SPLIT) return pieces_submit(publish, publish->split);
     if (decision == BROKER_PUBLISH_REJECT)
@@ -248,7 +252,7 @@ static void submit(struct broker_publish *publish, const struct broker_entry_fac
     }
     rt_err err = append(publish, entry);
     if (!err) return;
-    parts_stored(publish, err);
+    features_stored(publish, err);
     // A later entry might be taken, and deduplication would then drop this one when it comes again.
     if (!publish->producer->is_unnumbered || publish->producer->stops_at_failure)
         publish->producer->is_stopped = true;
@@ -317,7 +321,7 @@ static void entry_submit(struct broker_publish *publish, const struct broker_ent
 }
 
 static void enlist(struct broker_topic *topic) {
-    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+    for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         if ((*kind)->before_txn_publish) (*kind)->before_txn_publish(topic);
     }
 }

@@ -49,8 +49,8 @@ static void on_loop_stop(struct broker_common *common) {
     rt_free(self);
 }
 
-static const struct broker_part_kind converter_kind = {.name = "pulsar_form",
-                                                       .on_loop_stop = on_loop_stop};
+static const struct broker_feature_kind converter_kind = {.name = "pulsar_form",
+                                                          .on_loop_stop = on_loop_stop};
 
 // Returns the loop's converter, creating it if needed. One created while the table of topics closes
 // is not registered, so the caller has to stop it.

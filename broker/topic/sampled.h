@@ -1,4 +1,4 @@
-// What the last sample of a topic or subscription has seen (broker/parts/trends, and
+// What the last sample of a topic or subscription has seen (broker/features/trends, and
 // broker/balancer). It is allocated with the counters of traffic, so an idle topic has none.
 //
 // Loop: the topic's.
@@ -8,7 +8,7 @@
 #include "broker/cluster/placement/work.h"
 #include "broker/topic/stats.h"
 
-// The result of a search by broker/parts/trends/oldest.c.
+// The result of a search by broker/features/trends/oldest.c.
 struct broker_sampled_oldest {
     uint64_t done, last;           // the mark-delete position and the last entry
     int64_t offset, published_ms;  // -1: no record follows `done`

@@ -8,13 +8,13 @@
 // PER_HEAD_MAX buckets.
 enum { NUMBER_BITS = 16, BITS_MIN = 2, PER_HEAD_MAX = 2 };
 
-static size_t part_of(const struct broker_slot_index *places, uint32_t number) {
+static size_t feature_of(const struct broker_slot_index *places, uint32_t number) {
     return number >> (NUMBER_BITS - places->bits);
 }
 
 // Returns the link to the first item with this number, or with the next higher one in its bucket.
 static struct broker_slot_item **find(const struct broker_slot_index *places, uint32_t number) {
-    struct broker_slot_item **at = &places->heads[part_of(places, number)];
+    struct broker_slot_item **at = &places->heads[feature_of(places, number)];
     while (*at && (*at)->number < number) at = &(*at)->last->next;
     return at;
 }
@@ -33,8 +33,8 @@ static void resize(struct broker_slot_index *places, unsigned bits) {
     places->bits = bits;
     for (; place; place = next) {
         next = broker_slot_index_next(&old, place);
-        if (part_of(places, place->number) != part) {
-            part = part_of(places, place->number);
+        if (feature_of(places, place->number) != part) {
+            part = feature_of(places, place->number);
             end = &places->heads[part];
         }
         *end = place;
@@ -87,12 +87,12 @@ struct broker_slot_item *broker_slot_index_from(const struct broker_slot_index *
                                                 uint32_t number) {
     if (!places->heads || number >= BROKER_PLACES_END) return NULL;
     struct broker_slot_item *place = *find(places, number);
-    return place ? place : first_from(places, part_of(places, number) + 1);
+    return place ? place : first_from(places, feature_of(places, number) + 1);
 }
 
 struct broker_slot_item *broker_slot_index_next(const struct broker_slot_index *places,
                                                 const struct broker_slot_item *place) {
-    return place->next ? place->next : first_from(places, part_of(places, place->number) + 1);
+    return place->next ? place->next : first_from(places, feature_of(places, place->number) + 1);
 }
 
 struct broker_slot_item *broker_slot_index_before(const struct broker_slot_index *places,
@@ -100,7 +100,7 @@ struct broker_slot_item *broker_slot_index_before(const struct broker_slot_index
     struct broker_slot_item *found = NULL;
     if (!places->heads) return NULL;
     size_t part =
-        number < BROKER_PLACES_END ? part_of(places, number) + 1 : (size_t)1 << places->bits;
+        number < BROKER_PLACES_END ? feature_of(places, number) + 1 : (size_t)1 << places->bits;
     while (part-- && !found) {
         struct broker_slot_item *place = places->heads[part];
         for (; place && place->number < number; place = found->next) found = place->last;

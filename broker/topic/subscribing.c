@@ -48,12 +48,13 @@ static struct broker_wait *next_wait(struct broker_cursor_change *change) {
 // NAMES
 
 // Returns the feature that the cursor belongs to, or NULL.
-static const struct broker_part_kind *feature_of_cursor(const struct broker_topics *topics,
-                                                        struct rt_bytes name) {
-    const struct broker_part_kind *const *parts = topics->parts;
-    while (*parts && !((*parts)->cursor && rt_bytes_equal(name, rt_bytes_of((*parts)->cursor))))
-        parts++;
-    return *parts;
+static const struct broker_feature_kind *feature_of_cursor(const struct broker_topics *topics,
+                                                           struct rt_bytes name) {
+    const struct broker_feature_kind *const *features = topics->features;
+    while (*features &&
+           !((*features)->cursor && rt_bytes_equal(name, rt_bytes_of((*features)->cursor))))
+        features++;
+    return *features;
 }
 
 bool broker_subscription_is_reserved(const struct broker_topics *topics, struct rt_bytes name) {
@@ -82,7 +83,7 @@ size_t broker_topic_subscribing_count(const struct broker_topic *topic) {
 }
 
 static void features_notify_opened(struct broker_subscription *made) {
-    const struct broker_part_kind *const *kind = made->topic->topics->parts;
+    const struct broker_feature_kind *const *kind = made->topic->topics->features;
     for (; *kind; kind++) {
         if ((*kind)->on_subscription_open) (*kind)->on_subscription_open(made);
     }
@@ -152,7 +153,7 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
 
 void broker_topic_cursor_open(struct broker_topic *topic, struct rt_bytes name, uint64_t start,
                               struct broker_wait *wait) {
-    const struct broker_part_kind *const *kind = topic->topics->parts;
+    const struct broker_feature_kind *const *kind = topic->topics->features;
     struct broker_cursor_change *change = NULL;
     HASH_FIND(hh, topic->changes, name.data, name.size, change);
     wait->start = start;
@@ -257,7 +258,7 @@ void broker_subscription_end(struct broker_subscription *subscription, bool dele
     struct broker_subscription **table = table_of(topic, rt_bytes_of(subscription->name));
     struct broker_cursor_change *change =
         subscription->cursor ? cursor_end_begin(subscription, deletes, ending) : NULL;
-    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+    for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         if ((*kind)->before_subscription_close)
             (*kind)->before_subscription_close(subscription, deletes);
     }
@@ -331,7 +332,7 @@ static void cursors_open_next(struct broker_topic *topic) {
 void broker_topic_cursors_load(struct broker_topic *topic) {
     const struct meta_record_op *listed = &topic->loading->record;
     cursors_open_next(topic);
-    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+    for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         bool has_cursor = false;
         for (size_t i = 0; i < listed->name_count && (*kind)->cursor; i++)
             has_cursor |= rt_bytes_equal(listed->names[i], rt_bytes_of((*kind)->cursor));

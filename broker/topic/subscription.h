@@ -44,8 +44,8 @@ struct broker_delivery {
     uint32_t redeliveries;
     // Messages of a batch that are not acknowledged; NULL: all.
     const struct broker_batch_acks *batch;
-    // Set by `before_send` (part.h): messages of the batch that are left for other consumers; NULL:
-    // none.
+    // Set by `before_send` (feature.h): messages of the batch that are left for other consumers;
+    // NULL: none.
     const struct broker_batch_acks *rest;
 };
 
@@ -96,7 +96,7 @@ struct broker_consumer {
     int64_t permits;
     uint64_t unacked;             // Shared, Key_Shared: messages
     uint64_t entrusted;           // entries that have ever become pending at it
-    struct broker_note *notes;    // of features (part.h)
+    struct broker_note *notes;    // of features (feature.h)
     struct broker_pending *held;  // its pending entries, the latest first
     struct broker_traffic *out;
     struct broker_times times;
@@ -128,7 +128,7 @@ enum broker_reads {
 struct broker_reading {
     struct managed_read read;
     uint64_t came_ns;   // when the read completed
-    bool is_from_part;  // a feature has read the entries from another place than the log
+    bool is_from_feature;  // a feature has read the entries from another place than the log
     struct broker_subscription *subscription;
 };
 
@@ -139,7 +139,7 @@ struct broker_subscription {
     enum broker_subscription_type type;
     struct managed_cursor *cursor;  // NULL: not durable, its acknowledgements are in `own`
     struct broker_acks *own;
-    struct broker_note *notes;  // of features (part.h)
+    struct broker_note *notes;  // of features (feature.h)
     // The consumers, in the order of joining. Shared moves a consumer to the end when it gets an
     // entry, and Failover sorts them by name.
     struct rt_list consumers;
@@ -187,12 +187,13 @@ struct broker_subscription {
     bool is_system;      // the cursor `__compaction`: nothing expires or is skipped
     bool has_oversized;  // a consumer may have an `oversized_size`
     bool is_mirror;      // see mirror.h
-    bool is_filtered;    // features select its entries and consumers (`select_consumer` in part.h)
+    bool is_filtered;  // features select its entries and consumers (`select_consumer` in feature.h)
     // A stored entry does not wake its dispatch. The feature that sets this clears it in
     // `on_append_done` if the entry may be for the subscription.
     bool sleeps_through_appends;
     struct rt_flush dispatch;
-    uint64_t seeing_parts;  // a bit for each row of the table of features that has `filter_entry`
+    uint64_t
+        seeing_features;  // a bit for each row of the table of features that has `filter_entry`
     struct broker_rate dispatched;
     struct broker_rate_limit *rate;  // from its own policy; NULL: that of the topic's settings
     // Wakes the dispatch when a rate limit permits it.
@@ -306,7 +307,7 @@ bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t 
                              const uint64_t *words, size_t count);
 void broker_subscription_ack_upto(struct broker_subscription *subscription, uint64_t ordinal,
                                   const uint64_t *words, size_t count);
-// Delivers an entry again that a feature has held (`is_entry_withheld` in part.h).
+// Delivers an entry again that a feature has held (`is_entry_withheld` in feature.h).
 void broker_subscription_return(struct broker_subscription *subscription, uint64_t ordinal);
 // Acknowledges all entries up to an ordinal, including those pending at consumers. Returns the
 // number of entries that were not acknowledged before.
@@ -317,7 +318,7 @@ uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint
 // The entry was acknowledged: no consumer holds it any more, and its redeliveries are forgotten.
 void broker_subscription_forget(struct broker_subscription *subscription, uint64_t ordinal);
 // Takes a pending entry away from its consumer, because a feature withholds it from now on
-// (`is_entry_withheld` in part.h).
+// (`is_entry_withheld` in feature.h).
 void broker_subscription_release(struct broker_subscription *subscription, uint64_t ordinal);
 // Acknowledges entries that were trimmed.
 void broker_subscription_trimmed(struct broker_subscription *subscription);

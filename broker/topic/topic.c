@@ -128,8 +128,8 @@ static void wake(struct broker_topic *topic, bool is_for_append) {
         if (is_for_append && subscription->sleeps_through_appends) continue;
         if (subscription->consumer_count) broker_subscription_wake(subscription);
     }
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->on_dispatch_wake) part->kind->on_dispatch_wake(part);
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->on_dispatch_wake) feature->kind->on_dispatch_wake(feature);
     }
 }
 
@@ -174,8 +174,8 @@ void broker_topic_trimmed(struct broker_topic *topic) {
         broker_subscription_trimmed(subscription);
 }
 
-void broker_topic_parts_configure(struct broker_topic *topic) {
-    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+void broker_topic_features_configure(struct broker_topic *topic) {
+    for (const struct broker_feature_kind *const *kind = topic->topics->features; *kind; kind++) {
         if ((*kind)->on_settings_change) (*kind)->on_settings_change(topic);
     }
 }
@@ -186,7 +186,7 @@ void broker_topic_configure(struct broker_topic *topic, const struct broker_sett
     broker_rate_adapt(&topic->dispatched, &topic->settings.dispatch, &settings->dispatch, now_ns);
     topic->settings = *settings;
     broker_subscriptions_configure(topic);
-    broker_topic_parts_configure(topic);
+    broker_topic_features_configure(topic);
     broker_topic_wake(topic);  // a limit may have been raised
 }
 
@@ -195,8 +195,8 @@ bool broker_topic_is_used(const struct broker_topic *topic) {
     for (; subscription; subscription = subscription->hh.next) {
         if (subscription->consumer_count) return true;
     }
-    for (const struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->is_in_use && part->kind->is_in_use(part)) return true;
+    for (const struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->is_in_use && feature->kind->is_in_use(feature)) return true;
     }
     return !rt_list_is_empty(&topic->producers);
 }

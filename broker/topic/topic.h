@@ -12,7 +12,7 @@
 #include "broker/storage/log/record_writer.h"
 #include "broker/storage/storage.h"
 #include "broker/topic/bundle_loading.h"
-#include "broker/topic/part.h"
+#include "broker/topic/feature.h"
 #include "broker/topic/producer.h"
 #include "broker/topic/search.h"
 #include "broker/topic/subscribing.h"
@@ -127,7 +127,7 @@ struct broker_topic {
     struct rt_list *held_back;  // publishes that wait for a feature; NULL: none
     struct rt_list producers;
     struct broker_admission admission;
-    struct broker_part *parts;                  // state of its features, in the order of the table
+    struct broker_feature *features;            // state of its features, in the order of the table
     struct broker_subscription *subscriptions;  // uthash by name
     // Internal cursors, such as those of replicators (subscribing.h); uthash by name.
     struct broker_subscription *cursors;
@@ -182,7 +182,7 @@ struct broker_shared_rate {
 struct broker_topics {
     struct rt_loop *loop;
     struct broker_storage *storage;
-    const struct broker_part_kind *const *parts;  // the table of features; ends with NULL
+    const struct broker_feature_kind *const *features;  // the table of features; ends with NULL
     struct broker_owners *owners;  // NULL: there are no other brokers; set by broker/node
     // NULL: policies of single topics are in the metadata only; set by broker/node.
     struct topic_policies *policies;
@@ -226,9 +226,9 @@ struct broker_topics {
     unsigned planted_bugs;
 };
 
-// `parts`: the features of topics (broker/parts/parts.h).
+// `features`: the features of topics (broker/features/features.h).
 void broker_topics_init(struct broker_topics *topics, struct broker_storage *storage,
-                        const struct broker_part_kind *const *parts);
+                        const struct broker_feature_kind *const *features);
 // Disconnects all clients, stores the state of all cursors and closes all topics, then runs
 // `closed`.
 void broker_topics_close(struct broker_topics *topics, struct rt_task *closed);
@@ -348,7 +348,7 @@ void broker_topic_waits_end(struct broker_topic *topic);
 // Calls broker_topic_waits_end in a later turn.
 void broker_topic_tell(struct broker_topic *topic);
 // Tells the features that the topic was loaded, or that its settings have changed.
-void broker_topic_parts_configure(struct broker_topic *topic);
+void broker_topic_features_configure(struct broker_topic *topic);
 // broker_topic_wake() for an entry that the features have seen in `on_append_done`.
 void broker_topic_wake_for_append(struct broker_topic *topic);
 void broker_topic_retry_end(struct broker_topic *topic);  // undoes broker_topic_retry

@@ -41,10 +41,10 @@ static void stats_fire(struct rt_timer *timer) {
 }
 
 void broker_topics_init(struct broker_topics *topics, struct broker_storage *storage,
-                        const struct broker_part_kind *const *parts) {
+                        const struct broker_feature_kind *const *features) {
     *topics = (struct broker_topics){.loop = storage->context.loop,
                                      .storage = storage,
-                                     .parts = parts,
+                                     .features = features,
                                      .released = broker_topic_released,
                                      .size_log_limit.burst = 1};
     managed_options_init(&topics->options);
@@ -53,8 +53,8 @@ void broker_topics_init(struct broker_topics *topics, struct broker_storage *sto
     topics->spaces.changed = on_space_changed;
     topics->options.pending_bytes_max = SIZE_MAX / 2;  // connections have limits instead
     rt_list_init(&topics->gap_sources);
-    for (; *parts; parts++) {
-        if ((*parts)->on_loop_start) (*parts)->on_loop_start(topics);
+    for (; *features; features++) {
+        if ((*features)->on_loop_start) (*features)->on_loop_start(topics);
     }
     broker_bundle_loads_init(topics);
     broker_departures_init(topics);

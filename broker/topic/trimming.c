@@ -114,9 +114,10 @@ uint64_t broker_topic_trimmable(const struct broker_topic *topic) {
 
 uint64_t broker_topic_last_discarded(const struct broker_topic *topic) {
     uint64_t last = 0;
-    for (const struct broker_part *part = topic->parts; part; part = part->next) {
-        uint64_t own =
-            part->kind->last_discardable_entry ? part->kind->last_discardable_entry(part) : 0;
+    for (const struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        uint64_t own = feature->kind->last_discardable_entry
+                           ? feature->kind->last_discardable_entry(feature)
+                           : 0;
         if (own > last) last = own;
     }
     return last;
@@ -129,8 +130,8 @@ void broker_topic_trim(struct broker_topic *topic) {
         return;
     uint64_t consumed = broker_topic_trimmable(topic), thinnable = last_thinnable(topic, consumed);
     uint64_t last = thinnable ? thinnable : consumed;
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->limit_trim && !part->kind->limit_trim(part, &last)) return;
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->limit_trim && !feature->kind->limit_trim(feature, &last)) return;
     }
     struct trimming *trimming = RT_NEW(struct trimming);
     *trimming = (struct trimming){
@@ -150,7 +151,7 @@ struct truncation {
     struct managed_op op;
     struct broker_topic *topic;
     struct broker_ending *ending;
-    struct broker_part *next;  // the part that is asked next
+    struct broker_feature *next;  // the part that is asked next
     uint64_t last;             // the last entry to remove
 };
 
@@ -169,10 +170,10 @@ static void on_saved(struct managed_op *op, rt_err err) {
     struct truncation *truncation = rt_container_of(op, struct truncation, op);
     struct broker_topic *topic = truncation->topic;
     while (!err && topic->state == BROKER_TOPIC_READY && truncation->next) {
-        struct broker_part *part = truncation->next;
-        truncation->next = part->next;
-        if (part->kind->save_before_truncate &&
-            part->kind->save_before_truncate(part, op, on_saved))
+        struct broker_feature *feature = truncation->next;
+        truncation->next = feature->next;
+        if (feature->kind->save_before_truncate &&
+            feature->kind->save_before_truncate(feature, op, on_saved))
             return;
     }
     if (!err && topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
@@ -193,7 +194,7 @@ void broker_topic_truncate(struct broker_topic *topic, struct broker_ending *end
         (void)broker_subscription_skip(subscription, UINT64_MAX);
     for (subscription = topic->cursors; subscription; subscription = subscription->hh.next)
         (void)broker_subscription_pass(subscription, UINT64_MAX);
-    truncation->next = topic->parts;
+    truncation->next = topic->features;
     on_saved(&truncation->op, RT_OK);
 }
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/names/topic.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/config/suggest.h"

@@ -8,7 +8,7 @@
 #include "broker/listeners/kafka/topics/config_table.h"
 #include "broker/names/staging_topics.h"
 #include "broker/names/user_input.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/records/partitions.h"
 #include "cli/apply/apply.h"
 #include "cli/users/users.h"

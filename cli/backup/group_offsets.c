@@ -10,7 +10,7 @@
 #include "broker/names/kafka.h"
 #include "broker/names/mirrors.h"
 #include "broker/names/restored_topics.h"
-#include "broker/parts/compaction/messages.h"
+#include "broker/features/compaction/messages.h"
 #include "broker/service/groups/formats.h"
 #include "broker/service/groups/topics.h"
 #include "broker/topic/entry.h"

@@ -86,7 +86,7 @@ rt_err opened_backup_mirror_correct(struct opened_backup *backup, const struct b
 // topic_policies.c: adds the policies of a namespace's topics to `policies`, by their full names.
 rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies);
 // topic_commits.c: adds the transactions that were committing to the record of a topic that has
-// had transactions (broker/parts/transactions/restored_commits.h). `info` has a ledger.
+// had transactions (broker/features/transactions/restored_commits.h). `info` has a ledger.
 rt_err opened_backup_commits_add(struct opened_backup *backup, struct proto_ml_info *info,
                                  struct rt_arena *arena);
 

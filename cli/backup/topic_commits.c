@@ -4,8 +4,8 @@
 
 #include "broker/backup/renumber.h"
 #include "broker/coordinators/transactions/table.h"
-#include "broker/parts/transactions/buffer.h"
-#include "broker/parts/transactions/restored_commits.h"
+#include "broker/features/transactions/buffer.h"
+#include "broker/features/transactions/restored_commits.h"
 #include "broker/storage/log/origin.h"
 #include "cli/backup/opened_backup.h"
 

@@ -5,7 +5,7 @@
 #include "broker/backup/renumber.h"
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
-#include "broker/parts/compaction/messages.h"
+#include "broker/features/compaction/messages.h"
 #include "broker/topic/entry.h"
 #include "broker/types/schema.h"
 #include "cli/backup/opened_backup.h"

@@ -11,7 +11,7 @@
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/to_pulsar.h"
 #include "broker/names/staging_topics.h"
-#include "broker/parts/transactions/buffer.h"
+#include "broker/features/transactions/buffer.h"
 #include "broker/storage/backup/fields.h"
 #include "broker/storage/backup/piece.h"
 #include "cli/messages/message_choice.h"

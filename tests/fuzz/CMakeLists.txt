@@ -41,7 +41,7 @@ gem_fuzz_target(fetch_wire SOURCES fuzz_fetch_wire.c DEPENDS gem_broker_fetch ge
 gem_fuzz_target(owner_result SOURCES broker/fuzz_owner_result.c DEPENDS gem_broker_offsets gem_runtime)
 gem_fuzz_target(lease_wire SOURCES broker/fuzz_lease_wire.c DEPENDS gem_broker_leases gem_runtime)
 gem_fuzz_target(offset_segments SOURCES kafka/fuzz_offset_segments.c
-    DEPENDS gem_broker_parts gem_broker_forms gem_proto gem_runtime)
+    DEPENDS gem_broker_features gem_broker_forms gem_proto gem_runtime)
 if(TARGET fuzz_offset_segments)
     target_link_options(fuzz_offset_segments PRIVATE -Wl,--wrap=managed_ledger_spans
         -Wl,--wrap=broker_stats_now_ms)
@@ -64,28 +64,28 @@ gem_fuzz_target(offload SOURCES fuzz_offload.c
     DEPENDS gem_broker_offload gem_proto gem_runtime)
 gem_fuzz_target(offload_fine SOURCES broker/fuzz_offload_fine.c DEPENDS gem_broker_offload gem_proto gem_runtime)
 gem_fuzz_target(trace_records SOURCES broker/fuzz_trace_records.c ${PROJECT_SOURCE_DIR}/broker/http/trace/trace_ids.c
-    DEPENDS gem_broker_parts gem_proto gem_runtime)
+    DEPENDS gem_broker_features gem_proto gem_runtime)
 gem_fuzz_target(tenant_report SOURCES broker/fuzz_tenant_report.c DEPENDS gem_broker_service gem_runtime)
 gem_fuzz_target(keeper SOURCES broker/fuzz_keeper.c DEPENDS gem_keeper gem::jansson gem_runtime RUNS 3000)
 gem_fuzz_target(cgroup SOURCES fuzz_cgroup.c DEPENDS gem_runtime)
 gem_fuzz_target(definition SOURCES broker/fuzz_definition.c DEPENDS gem_broker_base gem_runtime gem::jansson)
-gem_fuzz_target(half_record SOURCES broker/fuzz_half_record.c DEPENDS gem_broker_parts gem_client gem_proto gem_runtime)
+gem_fuzz_target(half_record SOURCES broker/fuzz_half_record.c DEPENDS gem_broker_features gem_client gem_proto gem_runtime)
 gem_fuzz_target(damage_list SOURCES runtime/fuzz_damage_list.c DEPENDS gem_runtime)
 gem_fuzz_target(backup SOURCES broker/fuzz_backup.c DEPENDS gem_broker_restore gem_runtime)
 gem_fuzz_target(pattern SOURCES fuzz_pattern.c DEPENDS gem_runtime)
-gem_fuzz_target(filter SOURCES broker/fuzz_filter.c DEPENDS gem_broker_parts gem_proto gem_runtime)
+gem_fuzz_target(filter SOURCES broker/fuzz_filter.c DEPENDS gem_broker_features gem_proto gem_runtime)
 gem_fuzz_target(message_search SOURCES broker/fuzz_message_search.c DEPENDS gem_broker_admin gem_proto gem_runtime gem::jansson)
 gem_fuzz_target(proxy_target SOURCES fuzz_proxy_target.c DEPENDS gem_broker_proxy gem_runtime)
 gem_fuzz_target(proxy_census SOURCES broker/fuzz_proxy_census.c
     DEPENDS gem_broker_proxy gem_client gem_sim gem::jansson gem_runtime RUNS 2000)
 gem_fuzz_target(short_texts SOURCES broker/fuzz_short_texts.c
-    DEPENDS gem_broker_proxy gem_broker_mqtt gem_broker_parts gem_broker_config gem_client
+    DEPENDS gem_broker_proxy gem_broker_mqtt gem_broker_features gem_broker_config gem_client
         gem::jansson gem_runtime RUNS 5000)
 gem_fuzz_target(pulsar_frame SOURCES fuzz_pulsar_frame.c DEPENDS gem_proto gem_runtime)
-gem_fuzz_target(level_record SOURCES broker/fuzz_level_record.c DEPENDS gem_broker_parts gem_broker_managed gem_runtime)
-gem_fuzz_target(reports SOURCES broker/fuzz_reports.c DEPENDS gem_broker_parts gem_broker_replication gem_broker_topic gem_proto gem_runtime)
-gem_fuzz_target(retries SOURCES broker/fuzz_retries.c DEPENDS gem_broker_parts gem_broker_topic gem_proto gem_runtime)
-gem_fuzz_target(split SOURCES broker/fuzz_split.c DEPENDS gem_broker_parts gem_broker_topic gem_proto gem_runtime)
+gem_fuzz_target(level_record SOURCES broker/fuzz_level_record.c DEPENDS gem_broker_features gem_broker_managed gem_runtime)
+gem_fuzz_target(reports SOURCES broker/fuzz_reports.c DEPENDS gem_broker_features gem_broker_replication gem_broker_topic gem_proto gem_runtime)
+gem_fuzz_target(retries SOURCES broker/fuzz_retries.c DEPENDS gem_broker_features gem_broker_topic gem_proto gem_runtime)
+gem_fuzz_target(split SOURCES broker/fuzz_split.c DEPENDS gem_broker_features gem_broker_topic gem_proto gem_runtime)
 gem_fuzz_target(raft_message SOURCES fuzz_raft_message.c
     DEPENDS gem_meta_raft gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_files SOURCES fuzz_zookeeper_files.c DEPENDS gem_proto gem_runtime)
@@ -96,7 +96,7 @@ gem_fuzz_target(kafka_forms SOURCES kafka/fuzz_kafka_forms.c DEPENDS gem_broker_
 gem_fuzz_target(kafka_message SOURCES kafka/fuzz_kafka_message.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_login SOURCES fuzz_zookeeper_login.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(kafka_assigned SOURCES kafka/fuzz_kafka_assigned.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
-gem_fuzz_target(kafka_producers SOURCES kafka/fuzz_kafka_producers.c DEPENDS gem_broker_parts gem_proto gem_runtime)
+gem_fuzz_target(kafka_producers SOURCES kafka/fuzz_kafka_producers.c DEPENDS gem_broker_features gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_request SOURCES fuzz_zookeeper_request.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(stream_frames SOURCES fuzz_stream_frames.c DEPENDS gem_sim gem_runtime RUNS 3000)
 gem_fuzz_target(websocket_frames SOURCES fuzz_websocket_frames.c

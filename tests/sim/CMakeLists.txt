@@ -306,7 +306,7 @@ gem_sim_test(load
 # Compactions of a topic whose broker is killed at each of its calls to storage.
 gem_sim_test(compaction
     SOURCES test_compaction.c test_compaction_readers.c compaction/broker.c ledger/founder.c ledger/nodes.c ledger/stack.c
-    DEPENDS gem_broker_parts gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim
+    DEPENDS gem_broker_features gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim
         gem_proto gem_runtime
     TIMEOUT 600)
 if(TARGET sim_compaction)

@@ -410,13 +410,13 @@ static void adopt_and_trim(struct rt_task *task) {
     struct broker_subscription *cursor =
         broker_topic_subscription(world.topic, rt_bytes_of(BROKER_COMPACTION_CURSOR));
     const struct broker_ledger_list *spans = managed_ledger_spans(world.topic->log);
-    struct broker_part *part = broker_part_of(world.topic, &broker_part_compaction);
+    struct broker_feature *feature = broker_feature_of(world.topic, &broker_feature_compaction);
     uint64_t consumed = 5;  // by the slowest subscription
     (void)task;
     cr_assert_eq(broker_compaction_adopt(cursor, broker_compaction_stats(world.topic).ledger,
                                          broker_ledger_list_end(spans), NULL),
                  RT_OK);
-    cr_expect(part->kind->limit_trim(part, &consumed));
+    cr_expect(feature->kind->limit_trim(feature, &consumed));
     cr_expect_eq(consumed, 5, "%llu", (unsigned long long)consumed);
     world.is_over = true;
 }
@@ -495,9 +495,9 @@ static void batches_publish(struct rt_task *task) {
 
 // Runs in each turn.
 static void compaction_watch(struct rt_timer *timer) {
-    struct broker_part *part = broker_part_of(world.topic, &broker_part_compaction);
+    struct broker_feature *feature = broker_feature_of(world.topic, &broker_feature_compaction);
     const struct broker_compaction *compaction =
-        rt_container_of(part, const struct broker_compaction, part);
+        rt_container_of(feature, const struct broker_compaction, feature);
     uint64_t now = compaction->run ? compaction->run->read_entries : read_before;
     if (now - read_before > read_most) read_most = now - read_before;
     read_before = now;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/replication/markers.h"
+#include "broker/features/replication/markers.h"
 #include "tests/sim/regions/pair.h"
 
 #define TOPIC "/admin/v2/persistent/public/default/t"
@@ -219,7 +219,7 @@ static void unanswered_trim(bool kills_east) {
     rt_sim_heal_all(regions.sim);
     rt_sim_start(west);
     pass_s(60);
-    // West's cursor would store the loss beside its start (broker/parts/replication/positions).
+    // West's cursor would store the loss beside its start (broker/features/replication/positions).
     cr_assert(strstr(ask(WEST, "GET", TOPIC "/internalStats", ""), "geminga.hasStart"), "%s",
               caller.answer);
     cr_expect_not(strstr(caller.answer, "geminga.lost"), "%s", caller.answer);

@@ -196,26 +196,26 @@ class Includes(Tree):
                 self.assert_violation(*self.include(path, header), "includes run downward")
 
     def test_folders_of_the_broker_have_an_order(self):
-        for path in ("broker/topic/topic.h", "broker/parts/parts.h", "broker/parts/dedup/dedup.h",
-                     "broker/parts/idle.h", "broker/names/topic.h"):
+        for path in ("broker/topic/topic.h", "broker/features/features.h", "broker/features/dedup/dedup.h",
+                     "broker/features/idle.h", "broker/names/topic.h"):
             self.write(path, guarded(path, "struct x;\n"))
         for path, header in (("broker/topic/a.c", "broker/names/topic.h"),
-                             ("broker/parts/idle.c", "broker/parts/parts.h"),
-                             ("broker/parts/dedup/a.c", "broker/parts/dedup/dedup.h"),
-                             ("broker/http/a.c", "broker/parts/dedup/dedup.h"),
-                             ("broker/parts/idle.c", "broker/topic/topic.h")):
+                             ("broker/features/idle.c", "broker/features/features.h"),
+                             ("broker/features/dedup/a.c", "broker/features/dedup/dedup.h"),
+                             ("broker/http/a.c", "broker/features/dedup/dedup.h"),
+                             ("broker/features/idle.c", "broker/topic/topic.h")):
             self.assert_clean(*self.include(path, header)[:2])
         for header in ("broker/http/topics/a.h", "cli/zk/a.h", "broker/listeners/b/b.h"):
             self.write(header, guarded(header, "struct x;\n"))
         for path, header, sentence in (
-                ("broker/topic/b.c", "broker/parts/idle.h", "broker/topic/ may not include"),
+                ("broker/topic/b.c", "broker/features/idle.h", "broker/topic/ may not include"),
                 ("broker/names/a.c", "broker/topic/topic.h", "broker/names/ may not include"),
                 ("broker/http/call/a.c", "broker/http/topics/a.h", "broker/http/call/ may not include"),
                 ("broker/listeners/a/b.c", "broker/topic/topic.h", "through broker/service/ only"),
                 ("broker/listeners/a/c.c", "client/client.h", "through broker/service/ only"),
                 ("cli/shared/a.c", "cli/zk/a.h", "cli/shared/ may not include"),
                 ("broker/listeners/a/a.c", "broker/listeners/b/b.h", "do not know each other"),
-                ("broker/parts/dedup/b.c", "broker/parts/idle.h", "do not know each other")):
+                ("broker/features/dedup/b.c", "broker/features/idle.h", "do not know each other")):
             with self.subTest(path=path, header=header):
                 self.assert_violation(*self.include(path, header), sentence)
 
@@ -310,11 +310,11 @@ class Calls(Tree):
         for path in ("broker/topic/dispatch.c", "broker/storage/log/managed_read.c", "tests/unit/new.c"):
             self.write(path, reader)
         self.assertEqual(self.check(), (0, ""))
-        self.write("broker/parts/new.c", reader)
+        self.write("broker/features/new.c", reader)
         self.write("broker/storage/log/new.c", reader)
         status, output = self.check()
         self.assertEqual(status, 1)
-        self.assertRegex(output, "broker/parts/new.c:2.*managed_scan_start")
+        self.assertRegex(output, "broker/features/new.c:2.*managed_scan_start")
         self.assertRegex(output, "broker/storage/log/new.c:2.*managed_scan_start")
 
     def test_a_file_that_no_longer_reads_leaves_the_list(self):

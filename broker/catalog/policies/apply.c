@@ -204,13 +204,13 @@ void broker_apply_ack_state_pause(const json_t *value, struct broker_settings *s
     settings->pauses_on_ack_state |= json_is_true(value);
 }
 
-// Turns replication on for more than one cluster, whatever their names. broker/parts/replication
+// Turns replication on for more than one cluster, whatever their names. broker/features/replication
 // reads the names.
 void broker_apply_clusters(const json_t *names, struct broker_settings *settings) {
     settings->replicates = json_array_size(names) > 1;
 }
 
-// broker/parts/replication/shadows.c reads the names.
+// broker/features/replication/shadows.c reads the names.
 void broker_apply_shadows(const json_t *names, struct broker_settings *settings) {
     settings->has_shadows = json_array_size(names) > 0;
 }

@@ -4,8 +4,8 @@
 
 #include "broker/coordinators/transactions/assignment.h"
 #include "broker/coordinators/transactions/remote.h"
-#include "broker/parts/recovery/recovery.h"
-#include "broker/parts/transactions/inquiry.h"
+#include "broker/features/recovery/recovery.h"
+#include "broker/features/transactions/inquiry.h"
 #include "broker/records/partitions.h"
 #include "broker/topic/entry.h"
 #include "runtime/log.h"

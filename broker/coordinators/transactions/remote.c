@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/coordinators/transactions/assignment.h"
-#include "broker/parts/replication/cluster_data.h"
+#include "broker/features/replication/cluster_data.h"
 #include "runtime/log.h"
 
 enum { INQUIRIES_MAX = 4096 };  // under way at the same time

@@ -6,7 +6,7 @@
 #include "broker/config/stores.h"
 #include "broker/http/call/call.h"
 #include "broker/http/cluster/stores.h"
-#include "broker/parts/upkeep/upkeep.h"
+#include "broker/features/upkeep/upkeep.h"
 #include "broker/service/reach/reach.h"
 #include "runtime/config/config_shown.h"
 

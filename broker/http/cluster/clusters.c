@@ -206,7 +206,7 @@ static void post_peers(struct admin_call *call) {
     if (admin_path_set(call, "/admin/clusters")) admin_list(call, clusters_for_peers);
 }
 
-// MIGRATION to another cluster: broker/parts/replication/migration.h
+// MIGRATION to another cluster: broker/features/replication/migration.h
 
 static bool migration_path(struct admin_call *call) {
     return admin_path_set(call, "/admin/clusters/%s/policies", cluster_of(call));

@@ -4,9 +4,9 @@
 
 #include "broker/backup/service.h"
 #include "broker/http/call/fields.h"
-#include "broker/parts/offload/offload.h"
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/upkeep/upkeep.h"
+#include "broker/features/offload/offload.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/upkeep/upkeep.h"
 #include "runtime/config/config_shown.h"
 #include "runtime/machine.h"
 

@@ -6,7 +6,7 @@
 
 #include "broker/http/call/call.h"
 #include "broker/http/call/http_server.h"
-#include "broker/parts/queues/shared/stats.h"
+#include "broker/features/queues/shared/stats.h"
 #include "runtime/digest/crc32c.h"
 
 static bool etag_matches(const struct admin_call *call, const char *etag) {

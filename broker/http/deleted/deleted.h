@@ -8,7 +8,7 @@
 #include "broker/auth/origins_wait.h"
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/call.h"
-#include "broker/parts/upkeep/purge.h"
+#include "broker/features/upkeep/purge.h"
 #include "broker/records/queues.h"
 #include "broker/service/rpc/remote.h"
 

@@ -5,7 +5,7 @@
 #include "broker/catalog/policies/policies.h"
 #include "broker/http/deleted/deleted.h"
 #include "broker/names/mirrors.h"
-#include "broker/parts/replication/shadow_access.h"
+#include "broker/features/replication/shadow_access.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"

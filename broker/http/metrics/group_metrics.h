@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_HTTP_METRICS_GROUP_METRICS_H
 #define GEMINGA_BROKER_HTTP_METRICS_GROUP_METRICS_H
 
-#include "broker/parts/groups/groups.h"
+#include "broker/features/groups/groups.h"
 
 struct admin_group_counts;  // uthash by name; NULL: none
 

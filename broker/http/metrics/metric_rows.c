@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "broker/names/kafka.h"
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/queues/shared/stats.h"
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/stats.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/queues/shared/stats.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/transactions/stats.h"
 #include "broker/records/partitions.h"
 #include "runtime/metrics/metrics.h"
 

@@ -23,7 +23,7 @@
 #include "broker/http/metrics/totals_only.h"
 #include "broker/http/metrics/transaction_metrics.h"
 #include "broker/http/region/region.h"
-#include "broker/parts/offload/pressure.h"
+#include "broker/features/offload/pressure.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/metrics/metrics.h"
 #include "runtime/text/comma_list.h"

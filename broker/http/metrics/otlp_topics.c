@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "broker/http/metrics/topic_metrics.h"
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/transactions/stats.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/transactions/stats.h"
 #include "broker/records/partitions.h"
 
 enum { ATTRIBUTES = 7 };  // field of a data point

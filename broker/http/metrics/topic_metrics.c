@@ -2,11 +2,11 @@
 
 #include "broker/http/stats/replication_stats.h"
 #include "broker/http/stats/topic_stats.h"
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/queues/shared/stats.h"
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/stats.h"
-#include "broker/parts/trends/stalls.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/queues/shared/stats.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/transactions/stats.h"
+#include "broker/features/trends/stalls.h"
 #include "broker/storage/log/managed_stats.h"
 
 // VALUES

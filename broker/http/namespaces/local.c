@@ -62,8 +62,8 @@ static void delete_affinity(struct admin_call *call) {
     if (admin_namespace_path_set(call)) admin_read(call, affinity_write);
 }
 
-// MIGRATION of a namespace (broker/parts/replication/migration.h). Pulsar's brokers read the flag
-// from the local record, these ones from that of the namespace.
+// MIGRATION of a namespace (broker/features/replication/migration.h). Pulsar's brokers read the
+// flag from the local record, these ones from that of the namespace.
 
 static bool local_migration_change(struct admin_call *call, json_t *record) {
     json_object_set_new(record, "migrated", json_boolean(json_is_true(call->body)));

@@ -5,8 +5,8 @@
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/offload_policies.h"
 #include "broker/http/namespaces/policy_check.h"
-#include "broker/parts/queues/shared/mover_targets.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/mover_targets.h"
+#include "broker/features/queues/shared/queue_settings.h"
 
 enum { POST = BROKER_POLICY_POST, PUT = BROKER_POLICY_PUT, DELETE = BROKER_POLICY_DELETE };
 

@@ -7,7 +7,7 @@
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/policy_check.h"
 #include "broker/http/topics/manage_call.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/records/namespace_sharing.h"
 
 // LISTING AND READING

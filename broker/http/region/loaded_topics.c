@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "broker/http/region/topics.h"
-#include "broker/parts/queues/scheduled/scheduled.h"
-#include "broker/parts/replication/policy.h"
-#include "broker/parts/replication/positions/group_state.h"
-#include "broker/parts/replication/replication.h"
+#include "broker/features/queues/scheduled/scheduled.h"
+#include "broker/features/replication/policy.h"
+#include "broker/features/replication/positions/group_state.h"
+#include "broker/features/replication/replication.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_tiers.h"

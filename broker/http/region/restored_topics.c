@@ -17,7 +17,7 @@
 #include "broker/names/mirrors.h"
 #include "broker/names/restored_topics.h"
 #include "broker/names/staging_topics.h"
-#include "broker/parts/replication/shadow_access.h"
+#include "broker/features/replication/shadow_access.h"
 #include "broker/records/partitions.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/rpc/remote.h"

@@ -2,8 +2,8 @@
 // an entry counts as one message, and as old as its ledger.
 #include "broker/auth/grants.h"
 #include "broker/http/region/topics.h"
-#include "broker/parts/replication/positions/group_state.h"
-#include "broker/parts/replication/replication.h"
+#include "broker/features/replication/positions/group_state.h"
+#include "broker/features/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 
 static struct region_stored *stored_of(struct meta_record_op *op) {

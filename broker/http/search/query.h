@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_HTTP_SEARCH_QUERY_H
 #define GEMINGA_BROKER_HTTP_SEARCH_QUERY_H
 
-#include "broker/parts/queues/filters/expression.h"
+#include "broker/features/queues/filters/expression.h"
 #include "proto/pulsar/managed_ledger.h"
 
 // The position just before a message, which need not exist. It stays valid when the topic moves.

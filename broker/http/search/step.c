@@ -1,8 +1,8 @@
 #include "broker/http/search/step.h"
 
 #include "broker/forms/offset_stamp.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/transactions/transactions.h"
 #include "broker/topic/place.h"
 #include "runtime/machine.h"
 

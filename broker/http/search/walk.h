@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_HTTP_SEARCH_WALK_H
 #define GEMINGA_BROKER_HTTP_SEARCH_WALK_H
 
-#include "broker/parts/compaction/compacted_ledger.h"
+#include "broker/features/compaction/compacted_ledger.h"
 #include "broker/topic/topic.h"
 
 struct search_walk;

@@ -3,7 +3,7 @@
 
 #include "broker/http/call/fields.h"
 #include "broker/http/stats/topic_stats.h"
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/pages/rows.h"
 

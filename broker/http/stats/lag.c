@@ -2,11 +2,11 @@
 
 #include "broker/http/call/fields.h"
 #include "broker/names/mirrors.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/trends/oldest.h"
-#include "broker/parts/trends/stalls.h"
-#include "broker/parts/trends/trends.h"
-#include "broker/parts/trends/waiting.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/trends/oldest.h"
+#include "broker/features/trends/stalls.h"
+#include "broker/features/trends/trends.h"
+#include "broker/features/trends/waiting.h"
 #include "broker/service/leases/lag.h"
 #include "broker/topic/mirror.h"
 

@@ -1,4 +1,4 @@
-// How far the group or queue behind a subscription (broker/parts/trends/audience.h) lags, in the
+// How far the group or queue behind a subscription (broker/features/trends/audience.h) lags, in the
 // terms of its protocol. Metrics, `geminga status` and why-blocked all take it from here.
 //
 // Loop: the topic's.
@@ -7,13 +7,13 @@
 
 #include <jansson.h>
 
-#include "broker/parts/trends/audience.h"
+#include "broker/features/trends/audience.h"
 #include "broker/service/offsets/uncommitted.h"
 
 struct admin_lag {
     enum broker_audience audience;
     // The lag: for Kafka and RocketMQ in offsets, not counting jumps; otherwise as in
-    // parts/trends/waiting.h.
+    // features/trends/waiting.h.
     uint64_t messages;
     int64_t offset;      // of the next record of the group
     uint64_t age_s;      // of the oldest record that waits

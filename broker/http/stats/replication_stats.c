@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/http/call/fields.h"
-#include "broker/parts/replication/replication.h"
+#include "broker/features/replication/replication.h"
 #include "broker/topic/blocked_reason.h"
 
 // Returns the source cluster of a replicator, whose name is pulsar.repl.<source>--><this cluster>

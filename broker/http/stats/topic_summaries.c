@@ -21,10 +21,10 @@
 #include "broker/http/stats/lag.h"
 #include "broker/http/stats/rate_history.h"
 #include "broker/http/stats/topic_details.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/queues/shared/holders.h"
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/trends/stalls.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/queues/shared/holders.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/trends/stalls.h"
 #include "broker/storage/log/managed_stats.h"
 
 enum {

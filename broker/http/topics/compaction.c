@@ -1,6 +1,6 @@
 // Starts the compaction of a topic and tells how it went.
 #include "broker/names/state_topics.h"
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"

@@ -7,11 +7,11 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/call/known_rules.h"
 #include "broker/http/topics/topic_call.h"
-#include "broker/parts/queues/retries/letters.h"
-#include "broker/parts/queues/shared/message_properties.h"
-#include "broker/parts/queues/shared/mover_dead_letters.h"
-#include "broker/parts/queues/shared/mover_targets.h"
-#include "broker/parts/queues/shared/queue_values.h"
+#include "broker/features/queues/retries/letters.h"
+#include "broker/features/queues/shared/message_properties.h"
+#include "broker/features/queues/shared/mover_dead_letters.h"
+#include "broker/features/queues/shared/mover_targets.h"
+#include "broker/features/queues/shared/queue_values.h"
 #include "broker/records/partitions.h"
 
 enum { LIST_DEFAULT = 100, LIST_MAX = 1000 };

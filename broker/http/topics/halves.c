@@ -1,10 +1,10 @@
 // Shows the half messages of a staging topic, and stores the verdicts of operators.
-#include "broker/parts/queues/halves/halves.h"
+#include "broker/features/queues/halves/halves.h"
 
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"
 #include "broker/names/staging_topics.h"
-#include "broker/parts/queues/shared/queue_values.h"
+#include "broker/features/queues/shared/queue_values.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 10000 };
 

@@ -1,5 +1,5 @@
 // Offloads ledgers of a topic to object storage when an operator asks for it, and tells the result.
-#include "broker/parts/offload/offload.h"
+#include "broker/features/offload/offload.h"
 #include "broker/http/topics/topic_call.h"
 
 // STARTING

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "broker/names/internal_clients.h"
-#include "broker/parts/queues/split/piece_search.h"
-#include "broker/parts/transactions/pending_acks.h"
+#include "broker/features/queues/split/piece_search.h"
+#include "broker/features/transactions/pending_acks.h"
 #include "broker/storage/log/readers/scan.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/search.h"

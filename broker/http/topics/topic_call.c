@@ -7,7 +7,7 @@
 #include "broker/http/topics/manage_call.h"
 #include "broker/http/topics/topic_branches.h"
 #include "broker/names/internal_clients.h"
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/storage/log/managed_proof.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/queue_topic.h"

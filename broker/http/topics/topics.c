@@ -7,7 +7,7 @@
 #include "broker/http/topics/manage_call.h"
 #include "broker/names/staging_topics.h"
 #include "broker/names/state_topics.h"
-#include "broker/parts/queues/scheduled/scheduled.h"
+#include "broker/features/queues/scheduled/scheduled.h"
 
 // LISTING, CREATING AND DELETING
 
@@ -120,7 +120,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     json_t *id = topic_id_json(self, broker_ledger_list_end(spans));
     broker_topic_terminated(topic);
     // The last ledger is closed now, and may be due for tiered storage.
-    if (topic->state == BROKER_TOPIC_READY) broker_topic_parts_configure(topic);
+    if (topic->state == BROKER_TOPIC_READY) broker_topic_features_configure(topic);
     if (self->partitions) return topic_next_with(self, id);
     self->call.result = id;
     topic_next(self);

@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_HTTP_TRACE_TRACE_EVENTS_H
 #define GEMINGA_BROKER_HTTP_TRACE_TRACE_EVENTS_H
 
-#include "broker/parts/queues/trace/history_record.h"
+#include "broker/features/queues/trace/history_record.h"
 #include "runtime/json/json.h"
 
 json_t *trace_history_json(void);  // without events

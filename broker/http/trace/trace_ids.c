@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "broker/parts/queues/shared/queue_values.h"
+#include "broker/features/queues/shared/queue_values.h"
 
 enum { NUMBERS_MAX = 4 };
 

@@ -6,13 +6,13 @@
 
 #include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
-#include "broker/parts/queues/expiry/expiry.h"
-#include "broker/parts/queues/filters/filters.h"
-#include "broker/parts/queues/priorities/priorities.h"
-#include "broker/parts/queues/retries/retries.h"
-#include "broker/parts/queues/retries/sent_back.h"
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/stats.h"
+#include "broker/features/queues/expiry/expiry.h"
+#include "broker/features/queues/filters/filters.h"
+#include "broker/features/queues/priorities/priorities.h"
+#include "broker/features/queues/retries/retries.h"
+#include "broker/features/queues/retries/sent_back.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/transactions/stats.h"
 #include "broker/topic/blocked_reason.h"
 
 // Beyond COUNTED_MAX entries, the number of unacknowledged ones is estimated instead of counted.

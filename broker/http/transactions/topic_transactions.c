@@ -5,8 +5,8 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/stats/topic_stats.h"
 #include "broker/http/topics/topic_call.h"
-#include "broker/parts/transactions/pending_acks.h"
-#include "broker/parts/transactions/stats.h"
+#include "broker/features/transactions/pending_acks.h"
+#include "broker/features/transactions/stats.h"
 #include "runtime/log.h"
 
 #define PATH "/admin/v3/transactions/"

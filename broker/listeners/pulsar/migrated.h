@@ -1,5 +1,5 @@
 // Sends clients of a topic to the cluster that this one migrates to
-// (broker/parts/replication/migration.h). Private to broker/listeners/pulsar.
+// (broker/features/replication/migration.h). Private to broker/listeners/pulsar.
 #ifndef GEMINGA_BROKER_LISTENERS_PULSAR_MIGRATED_H
 #define GEMINGA_BROKER_LISTENERS_PULSAR_MIGRATED_H
 

@@ -2,9 +2,9 @@
 // docs/protocols/pulsar-wire-behaviour.md, 9 to 13.
 #include <assert.h>
 
-#include "broker/parts/compaction/messages.h"
-#include "broker/parts/queues/filters/filters.h"
-#include "broker/parts/replication/migration.h"
+#include "broker/features/compaction/messages.h"
+#include "broker/features/queues/filters/filters.h"
+#include "broker/features/replication/migration.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/topic/departures.h"
 

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_ATTACH_CONSUMER_STATE_H
 #define GEMINGA_BROKER_SERVICE_ATTACH_CONSUMER_STATE_H
 
-#include "broker/parts/queues/split/piece_search.h"
+#include "broker/features/queues/split/piece_search.h"
 #include "broker/service/attach/attachment.h"
 #include "broker/service/attach/consumer.h"
 #include "broker/service/attach/subscription_properties.h"

@@ -1,8 +1,8 @@
 #include "broker/service/attach/idempotents.h"
 
-#include "broker/parts/idempotence/idempotence.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/idempotence/idempotence.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/transactions/transactions.h"
 
 static struct service_idempotent producer_describe(const struct broker_topic *topic,
                                                    const struct broker_idempotent *producer) {

@@ -2,7 +2,7 @@
 // without a notice, and for some clients a refusal is final. So the new consumer is refused only
 // after the client of the existing one has proven to be alive. See
 // docs/protocols/pulsar-wire-behaviour.md, 3.6.
-#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/features/replication/replicated_subscriptions.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
@@ -99,7 +99,7 @@ static void report_ready(struct service_consumer *self) {
 static bool features_reject(const struct service_consumer *self,
                             const struct broker_subscription *subscription,
                             struct broker_refusal *refusal) {
-    const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
+    const struct broker_feature_kind *const *kind = subscription->topic->topics->features;
     for (; *kind; kind++) {
         if ((*kind)->reject_consumer &&
             (*kind)->reject_consumer(subscription, &self->core, self->joining->type, refusal))

@@ -11,7 +11,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_ATTACH_PRODUCER_H
 #define GEMINGA_BROKER_SERVICE_ATTACH_PRODUCER_H
 
-#include "broker/parts/idempotence/sequenced.h"
+#include "broker/features/idempotence/sequenced.h"
 #include "broker/service/attach/attach.h"
 #include "runtime/slab.h"
 
@@ -35,7 +35,7 @@ struct service_receipt {
     // The index of the entry's last message over the life of the topic. -1: the topic has no
     // indexes (brokerEntryMetadataInterceptors), or the entry was not stored.
     int64_t index;
-    int64_t offset;     // of its first message; -1 likewise (broker/parts/offsets)
+    int64_t offset;     // of its first message; -1 likewise (broker/features/offsets)
     uint64_t began_ns;  // the loop's time at the publish
     // With `names_sources`: the origin, and for SERVICE_FROM_REPLICATOR the position there.
     enum service_origin origin;

@@ -1,6 +1,6 @@
 #include "broker/service/attach/queue_search.h"
 
-#include "broker/parts/replication/queue_copies.h"
+#include "broker/features/replication/queue_copies.h"
 #include "broker/service/attach/producer_state.h"
 #include "broker/service/documents/folder.h"
 #include "broker/topic/limits.h"
@@ -18,8 +18,8 @@ static void searcher_free(struct broker_common *common) {
     rt_free(rt_container_of(common, struct searcher, common));
 }
 
-static const struct broker_part_kind searcher_kind = {.name = "queue search",
-                                                      .on_loop_stop = searcher_free};
+static const struct broker_feature_kind searcher_kind = {.name = "queue search",
+                                                         .on_loop_stop = searcher_free};
 
 // Returns NULL if the broker has no listener with queues, or is stopping.
 static const struct searcher *searcher_of(const struct broker_service *service) {

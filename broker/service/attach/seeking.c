@@ -2,12 +2,12 @@
 // message. See docs/protocols/pulsar-wire-behaviour.md, 14 and 15.
 #include <assert.h>
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/queues/filters/filters.h"
-#include "broker/parts/queues/retries/sent_back.h"
-#include "broker/parts/queues/split/piece_search.h"
-#include "broker/parts/transactions/pending_acks.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/queues/filters/filters.h"
+#include "broker/features/queues/retries/sent_back.h"
+#include "broker/features/queues/split/piece_search.h"
+#include "broker/features/transactions/pending_acks.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
 #include "broker/storage/log/readers/backward_read.h"

@@ -1,7 +1,7 @@
 #include "broker/service/attach/subscription_properties.h"
 
-#include "broker/parts/queues/filters/filters.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/filters/filters.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/topic/properties.h"
 #include "runtime/utf8.h"
 

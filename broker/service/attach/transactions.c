@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "broker/coordinators/transactions/coordinators.h"
-#include "broker/parts/queues/filters/filters.h"
-#include "broker/parts/transactions/pending_acks.h"
+#include "broker/features/queues/filters/filters.h"
+#include "broker/features/transactions/pending_acks.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
 

@@ -6,7 +6,7 @@
 // deletion, the client gets the same refusal, and the broker completes the deletion later.
 #include <assert.h>
 
-#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/features/replication/replicated_subscriptions.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
 #include "broker/service/manage/notes.h"

@@ -1,5 +1,5 @@
 // The life of a backlog: it is placed, joins its subscription, opens, leaves, and is freed.
-#include "broker/parts/queues/shared/parking.h"
+#include "broker/features/queues/shared/parking.h"
 #include "broker/service/backlogs/placing.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/sampled.h"

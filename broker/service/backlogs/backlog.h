@@ -196,7 +196,7 @@ void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_m
 void broker_backlog_mark_has_clients(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
-// As queue_copies_check_sender (broker/parts/replication/queue_copies.h).
+// As queue_copies_check_sender (broker/features/replication/queue_copies.h).
 rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,
                                    const char *partition, struct rt_bytes entry);
 // For a queue that deletes itself when it is not used. With `asks` it returns whether the queue is

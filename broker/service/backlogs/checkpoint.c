@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/parts/delayed/delaying.h"
+#include "broker/features/delayed/delaying.h"
 #include "broker/service/backlogs/state.h"
 
 #define PREFIX BACKLOG_NUMBER_PREFIX

@@ -1,8 +1,8 @@
 // Counts ready messages and their bytes. The cursor counts entries, and the message counter adds
 // what batches, chunks and delays change about that. It reads only entries that the backlog has not
 // appended itself. An entry that is not counted yet passes for one message without bytes.
-#include "broker/parts/delayed/delaying.h"
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/delayed/delaying.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
@@ -158,7 +158,7 @@ static void mean_update(struct backlog_counter *counter, size_t size) {
 void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
                                int64_t deliver_at_ms) {
     if (!backlog_is_delayed(self, ordinal))
-        (void)broker_part_delayed.filter_entry(
+        (void)broker_feature_delayed.filter_entry(
             self->subscription, &(struct managed_entry){.ordinal = ordinal},
             &(struct broker_entry_facts){.deliver_at_ms = deliver_at_ms});
     self->counter.has_delays |= backlog_is_delayed(self, ordinal);
@@ -168,7 +168,7 @@ uint64_t backlog_counter_next_unindexed(const struct broker_backlog *self, uint6
     if (ordinal <= self->counter.counted) ordinal = self->counter.counted + 1;
     if (ordinal <= self->counter.indexed) ordinal = self->counter.indexed + 1;
     return broker_acks_next_open(backlog_acks(self),
-                                 broker_parts_next(self->subscription, ordinal));
+                                 broker_features_next(self->subscription, ordinal));
 }
 
 void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
@@ -211,10 +211,11 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
         return true;
     }
     enum broker_dispatch_decision decision =
-        facts.is_marker ? BROKER_DISPATCH_SKIP
-                        : broker_part_transactions.filter_entry(self->subscription, entry, &facts);
+        facts.is_marker
+            ? BROKER_DISPATCH_SKIP
+            : broker_feature_transactions.filter_entry(self->subscription, entry, &facts);
     if (decision == BROKER_DISPATCH_SEND)
-        decision = broker_part_sent_back.filter_entry(self->subscription, entry, &facts);
+        decision = broker_feature_sent_back.filter_entry(self->subscription, entry, &facts);
     if (decision == BROKER_DISPATCH_SKIP) {
         entry_discard(self, entry->ordinal);
         return true;

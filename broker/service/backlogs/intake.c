@@ -2,7 +2,7 @@
 // that are not asked for go back to the subscription, so an idle backlog holds no payload.
 #include <assert.h>
 
-#include "broker/parts/queues/priorities/priorities.h"
+#include "broker/features/queues/priorities/priorities.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/delivery.h"

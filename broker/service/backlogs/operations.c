@@ -1,9 +1,9 @@
 // Flushing, parking, purging, and reading a taken message again.
 #include <inttypes.h>
 
-#include "broker/parts/delayed/delaying.h"
-#include "broker/parts/queues/shared/parking.h"
-#include "broker/parts/replication/queue_copies.h"
+#include "broker/features/delayed/delaying.h"
+#include "broker/features/queues/shared/parking.h"
+#include "broker/features/replication/queue_copies.h"
 #include "broker/service/backlogs/placing.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"

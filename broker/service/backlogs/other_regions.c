@@ -1,5 +1,5 @@
 // What a replicated queue leaves to its copies in other clusters.
-#include "broker/parts/replication/queue_copies.h"
+#include "broker/features/replication/queue_copies.h"
 #include "broker/service/backlogs/state.h"
 
 void broker_backlog_mark_has_clients(struct broker_backlog *backlog) {

@@ -6,8 +6,8 @@
 
 #include "broker/auth/origin_notes.h"
 #include "broker/config/log_configs.h"
-#include "broker/parts/queues/priorities/priorities.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/priorities/priorities.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/shadow_record.h"
 

@@ -3,7 +3,7 @@
 // them.
 //
 // A ledger is deleted when its last page is freed. Its origin is a record that ends with the queue,
-// so after a crash the sweep for orphans deletes it (broker/parts/upkeep/orphans.h).
+// so after a crash the sweep for orphans deletes it (broker/features/upkeep/orphans.h).
 //
 // One write and one read may be under way. No event runs within a call.
 //

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_STATE_H
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_STATE_H
 
-#include "broker/parts/watchers.h"
+#include "broker/features/watchers.h"
 #include "broker/service/backlogs/chains.h"
 #include "broker/service/backlogs/identities.h"
 #include "broker/service/backlogs/publishers.h"
@@ -183,7 +183,7 @@ static inline const struct broker_acks *backlog_acks(const struct broker_backlog
     return broker_subscription_acks(self->subscription);
 }
 static inline bool backlog_is_delayed(const struct broker_backlog *self, uint64_t ordinal) {
-    return broker_parts_next(self->subscription, ordinal) != ordinal;
+    return broker_features_next(self->subscription, ordinal) != ordinal;
 }
 
 // state.c

@@ -1,7 +1,7 @@
 // A backlog that is a stream: its limits, its log start and its opening.
 #include <stdio.h>
 
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/log_rules.h"
 

@@ -1,7 +1,7 @@
 // Counts the messages of single entries. Once others have changed the subscription, the message
 // counter keeps the weights of its entries, and follows further changes without reading the log
 // again.
-#include "broker/parts/transactions/stats.h"
+#include "broker/features/transactions/stats.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/delivery.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "broker/config/log_configs.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/service/definitions/followed.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/manage/management.h"

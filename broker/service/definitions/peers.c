@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/replication/web_request.h"
+#include "broker/features/replication/web_request.h"
 #include "broker/service/definitions/state.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"

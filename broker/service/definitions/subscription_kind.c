@@ -2,7 +2,7 @@
 // owners of the partitions have them, so they are read and set through this cluster's admin API.
 #include <string.h>
 
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/definitions/subject.h"
 #include "broker/service/manage/management.h"

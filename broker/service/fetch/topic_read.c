@@ -1,8 +1,8 @@
 #include "broker/service/fetch/topic_read.h"
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/cut_chunks.h"
-#include "broker/parts/upkeep/upkeep.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/offsets/cut_chunks.h"
+#include "broker/features/upkeep/upkeep.h"
 #include "broker/topic/allowance.h"
 
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
@@ -76,8 +76,9 @@ static void start_set(struct broker_topic_read *self, struct proto_ml_position a
 }
 
 struct broker_compacted *broker_topic_compacted(const struct broker_topic *topic) {
-    const struct broker_part *part = broker_part_of(topic, &broker_part_compaction);
-    return part ? rt_container_of(part, const struct broker_compaction, part)->compacted : NULL;
+    const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_compaction);
+    return feature ? rt_container_of(feature, const struct broker_compaction, feature)->compacted
+                   : NULL;
 }
 
 // The log may have no ledgers left while the compacted ledger has entries.
@@ -137,7 +138,7 @@ static bool entry_examine(struct broker_topic_read *self, struct broker_subscrip
     view->next = self->reader.next;
     if (!err)
         decision =
-            broker_reader_filter_entry(&self->reader, view, entry, &facts, self->is_from_part);
+            broker_reader_filter_entry(&self->reader, view, entry, &facts, self->is_from_feature);
     if (decision == BROKER_DISPATCH_WAIT) return false;
     if (decision == BROKER_DISPATCH_SEND) {
         const struct broker_stored sent = {entry->payload.size, facts.messages, facts.is_chunk};
@@ -183,11 +184,11 @@ static bool entries_read(struct broker_reader *reader) {
                                                                                : READ_BYTES_MAX,
                                      .is_shared = !self->is_replay};
     broker_reader_view_init(reader, &view);
-    self->is_from_part = false;
-    for (struct broker_part *part = self->topic->parts; part; part = part->next) {
-        if (!part->kind->override_read) continue;
-        self->is_from_part = part->kind->override_read(part, &view, storage, on_entries);
-        if (self->is_from_part) return true;
+    self->is_from_feature = false;
+    for (struct broker_feature *feature = self->topic->features; feature; feature = feature->next) {
+        if (!feature->kind->override_read) continue;
+        self->is_from_feature = feature->kind->override_read(feature, &view, storage, on_entries);
+        if (self->is_from_feature) return true;
     }
     self->fetched.is_at_end = storage->first > last;
     if (self->fetched.is_at_end) return false;

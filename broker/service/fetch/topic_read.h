@@ -34,7 +34,7 @@ struct broker_topic_read {
     size_t charged_bytes;  // to `allowance`
     unsigned looked_at;    // entries
     bool has_start;        // fetched.last and reader.next say where the read goes on
-    bool is_from_part;     // a feature reads the entries, from another place than the log
+    bool is_from_feature;  // a feature reads the entries, from another place than the log
     bool is_over;          // it has failed, or was cancelled
 };
 

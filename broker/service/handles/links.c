@@ -6,7 +6,7 @@
 
 #include "broker/auth/client_params.h"
 #include "broker/config/config.h"
-#include "broker/parts/replication/cluster_data.h"
+#include "broker/features/replication/cluster_data.h"
 #include "broker/service/handles/local_broker.h"
 #include "broker/service/service.h"
 #include "broker/service/tenants/connections.h"

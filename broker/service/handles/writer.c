@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "broker/parts/replication/remote_topic.h"
+#include "broker/features/replication/remote_topic.h"
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/direct_writer.h"
 #include "broker/service/handles/lifetime.h"

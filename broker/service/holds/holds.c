@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "broker/parts/holds/holds.h"
+#include "broker/features/holds/holds.h"
 #include "broker/topic/topic.h"
 
 struct visit {

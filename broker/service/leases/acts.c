@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/replication/positions/positions.h"
-#include "broker/parts/transactions/pending_acks.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/replication/positions/positions.h"
+#include "broker/features/transactions/pending_acks.h"
 #include "broker/service/leases/lag.h"
 #include "broker/service/offsets/small_log.h"
 #include "broker/service/offsets/topic_access.h"

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_ACTS_H
 #define GEMINGA_BROKER_SERVICE_LEASES_ACTS_H
 
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/leases/leases.h"
 #include "broker/service/leases/queue.h"
 

@@ -1,7 +1,7 @@
 #include "broker/service/leases/compacted.h"
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/offsets/reader.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "client/batching.h"

@@ -5,7 +5,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/to_kafka.h"
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/leases/singles.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/entry_properties.h"

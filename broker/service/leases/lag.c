@@ -1,6 +1,6 @@
 #include "broker/service/leases/lag.h"
 
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/leases/queue.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/batch_front.h"

@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_LAG_H
 #define GEMINGA_BROKER_SERVICE_LEASES_LAG_H
 
-#include "broker/parts/offsets/request.h"
+#include "broker/features/offsets/request.h"
 #include "broker/topic/subscription.h"
 
 // On entry `*offset` is the offset after the entry `done`, which is or was the mark-delete

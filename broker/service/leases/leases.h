@@ -39,7 +39,7 @@ struct broker_lease_start {
 
 // Selects the messages of durable leases. A TAKE finishes the messages that do not match.
 struct broker_lease_filter {
-    struct rt_bytes text;  // RocketMQ's tags (broker/parts/queues/filters); empty: all messages
+    struct rt_bytes text;  // RocketMQ's tags (broker/features/queues/filters); empty: all messages
     bool is_sql;
 };
 

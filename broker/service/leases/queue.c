@@ -1,7 +1,7 @@
 #include "broker/service/leases/queue.h"
 
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/queues/shared/parking.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/queues/shared/parking.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/limits.h"
 #include "runtime/backoff.h"

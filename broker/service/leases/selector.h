@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_SELECTOR_H
 #define GEMINGA_BROKER_SERVICE_LEASES_SELECTOR_H
 
-#include "broker/parts/queues/filters/expression.h"
+#include "broker/features/queues/filters/expression.h"
 #include "broker/service/leases/leases.h"
 #include "broker/service/leases/table.h"
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/service/machines/internal.h"
 #include "client/batching.h"
 #include "runtime/machine.h"

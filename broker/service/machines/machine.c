@@ -3,8 +3,8 @@
 // the topic.
 #include <assert.h>
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/recovery/recovery.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/recovery/recovery.h"
 #include "broker/service/machines/internal.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/sampled.h"

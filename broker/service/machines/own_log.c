@@ -6,7 +6,7 @@
 #include <assert.h>
 
 #include "broker/cluster/placement/work.h"
-#include "broker/parts/recovery/recovery.h"
+#include "broker/features/recovery/recovery.h"
 #include "broker/service/machines/internal.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"

@@ -33,6 +33,6 @@ gem_library(gem_broker_manage
         topic_walk.c
         table_edits.c
         user_removal.c
-    DEPENDS gem_broker_service gem_broker_auth gem_broker_config gem_broker_owners gem_broker_parts gem_broker_schemas gem_broker_topic
+    DEPENDS gem_broker_service gem_broker_auth gem_broker_config gem_broker_owners gem_broker_features gem_broker_schemas gem_broker_topic
         gem_broker_topic_policies gem_meta_client gem_runtime gem::jansson)
 gem_administrative(gem_broker_manage)

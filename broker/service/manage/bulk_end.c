@@ -2,8 +2,8 @@
 // times, so one after the other they would take minutes.
 #include "broker/service/manage/bulk_end.h"
 
-#include "broker/parts/replication/replication.h"
-#include "broker/parts/replication/shadows.h"
+#include "broker/features/replication/replication.h"
+#include "broker/features/replication/shadows.h"
 #include "broker/service/manage/management.h"
 #include "broker/topic/topic.h"
 

@@ -9,7 +9,7 @@
 #include "broker/config/log_configs.h"
 #include "broker/names/internal_clients.h"
 #include "broker/names/state_topics.h"
-#include "broker/parts/replication/shadows.h"
+#include "broker/features/replication/shadows.h"
 #include "broker/records/topic_identity.h"
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/emptiness.h"

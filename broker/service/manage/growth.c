@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "broker/names/internal_clients.h"
-#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/features/replication/replicated_subscriptions.h"
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
@@ -314,7 +314,7 @@ static void subscriptions_copy(struct manage_job *job) {
 }
 
 // Records the growth in the record, so that added partitions take missing subscriptions themselves
-// (broker/parts/added_partition.c), and a deletion finds the partitions of a failed growth.
+// (broker/features/added_partition.c), and a deletion finds the partitions of a failed growth.
 static void preparation_record(json_t *record, struct broker_partitions whole, json_int_t wanted) {
     if (!whole.added_from)
         json_object_set_new(record, BROKER_PARTITIONS_ADDED_FROM, json_integer(whole.count));

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/config/log_configs.h"
-#include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/topic_walk.h"

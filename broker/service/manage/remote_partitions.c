@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/config/log_configs.h"
-#include "broker/parts/replication/web_request.h"
+#include "broker/features/replication/web_request.h"
 #include "broker/records/topic_identity.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/stored_policies.h"

@@ -1,6 +1,6 @@
 // A shadow topic shows all messages of its source, which may belong to another tenant. So the
 // client needs the permission to consume them, now and for as long as the topic is read
-// (broker/parts/replication/shadow_access.h).
+// (broker/features/replication/shadow_access.h).
 #include "broker/service/manage/shadow_source.h"
 
 #include <string.h>

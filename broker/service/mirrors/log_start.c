@@ -1,9 +1,9 @@
 #include "broker/service/mirrors/log_start.h"
 
 #include "broker/names/mirrors.h"
-#include "broker/parts/offsets/walk.h"
-#include "broker/parts/replication/positions/positions.h"
-#include "broker/parts/replication/positions/removals.h"
+#include "broker/features/offsets/walk.h"
+#include "broker/features/replication/positions/positions.h"
+#include "broker/features/replication/positions/removals.h"
 #include "broker/records/definition.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/batch_front.h"

@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_MIRRORS_LOG_START_H
 #define GEMINGA_BROKER_SERVICE_MIRRORS_LOG_START_H
 
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/service.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/subscription.h"

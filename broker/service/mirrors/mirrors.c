@@ -3,9 +3,9 @@
 #include "broker/service/mirrors/mirrors.h"
 
 #include "broker/names/restored_topics.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/offsets/walk.h"
-#include "broker/parts/replication/positions/positions.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/offsets/walk.h"
+#include "broker/features/replication/positions/positions.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_tiers.h"

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/parts/offsets/recount.h"
+#include "broker/features/offsets/recount.h"
 #include "proto/pulsar/metadata_fields.h"
 
 enum { STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };

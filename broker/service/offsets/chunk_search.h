@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_CHUNK_SEARCH_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_CHUNK_SEARCH_H
 
-#include "broker/parts/offsets/walk.h"
+#include "broker/features/offsets/walk.h"
 
 struct broker_chunk_search {
     int64_t offset;  // of the last chunk

@@ -5,8 +5,8 @@
 #include "broker/service/offsets/keys.h"
 
 #include "broker/forms/entry_facts.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/queues/trace/key_search.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/queues/trace/key_search.h"
 #include "broker/service/offsets/owners.h"
 #include "broker/service/offsets/topic_access.h"
 #include "broker/service/resolve.h"

@@ -1,6 +1,6 @@
 #include "broker/service/offsets/lookup.h"
 
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/mirrors/log_start.h"
 #include "broker/service/offsets/topic_access.h"
 #include "broker/topic/log_rules.h"

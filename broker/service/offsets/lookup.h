@@ -1,11 +1,11 @@
-// Asks a topic of this broker about its offsets (broker/parts/offsets/request.h). It loads the
+// Asks a topic of this broker about its offsets (broker/features/offsets/request.h). It loads the
 // topic and gives it offsets, but creates none. The caller has checked the permission.
 //
 // Loop: that of any service, whichever loop the topic has.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_LOOKUP_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_LOOKUP_H
 
-#include "broker/parts/offsets/request.h"
+#include "broker/features/offsets/request.h"
 #include "broker/service/service.h"
 
 enum broker_offset_outcome {

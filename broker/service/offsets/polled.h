@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_POLLED_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_POLLED_H
 
-#include "broker/parts/offsets/segments.h"
+#include "broker/features/offsets/segments.h"
 #include "runtime/account.h"
 
 struct broker_polled_entry {

@@ -1,7 +1,7 @@
 #include "broker/service/offsets/reader.h"
 
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/transactions/transactions.h"
 #include "broker/service/offsets/chunk_search.h"
 #include "broker/service/offsets/topic_access.h"
 #include "proto/pulsar/metadata_fields.h"

@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_READER_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_READER_H
 
-#include "broker/parts/offsets/walk.h"
+#include "broker/features/offsets/walk.h"
 #include "broker/service/offsets/lookup.h"
 #include "broker/service/offsets/polled.h"
 #include "broker/service/reader/reader.h"

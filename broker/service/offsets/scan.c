@@ -4,7 +4,7 @@
 
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/records.h"
-#include "broker/parts/queues/filters/filter.h"
+#include "broker/features/queues/filters/filter.h"
 #include "broker/service/offsets/copy_wait.h"
 #include "broker/service/resolve.h"
 #include "broker/service/rpc/remote.h"

@@ -13,7 +13,7 @@
 #include "broker/service/handles/message.h"
 #include "broker/service/offsets/owners.h"
 
-// FILTERS (broker/parts/queues/filters/expression.h). Each belongs to one loop.
+// FILTERS (broker/features/queues/filters/expression.h). Each belongs to one loop.
 
 struct filter_expression;
 // The text is an SQL condition, or tags. Returns NULL, with the reason, if it is invalid.

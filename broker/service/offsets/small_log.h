@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_SMALL_LOG_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_SMALL_LOG_H
 
-#include "broker/parts/offsets/request.h"
+#include "broker/features/offsets/request.h"
 
 // Whether the log was never trimmed and has at most this many messages. `start` is the answer to
 // BROKER_OFFSET_START. Offsets that have jumped, as after a restore, do not tell the size, so

@@ -4,7 +4,7 @@
 #include "broker/service/offsets/uncommitted.h"
 
 #include "broker/names/mirrors.h"
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/offsets/worker.h"
 #include "broker/service/rpc/remote.h"
 
@@ -122,8 +122,8 @@ static void on_loop_stop(struct broker_common *common) {
     rt_free(self);
 }
 
-static const struct broker_part_kind kind = {.name = "uncommitted groups",
-                                             .on_loop_stop = on_loop_stop};
+static const struct broker_feature_kind kind = {.name = "uncommitted groups",
+                                                .on_loop_stop = on_loop_stop};
 
 static struct table *table_get_or_add(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &kind);

@@ -48,7 +48,7 @@ void broker_reader_init(struct broker_reader *reader, const struct broker_reader
 
 void broker_reader_attach(struct broker_reader *reader, struct broker_topic *topic) {
     reader->topic = topic;
-    reader->seeing_parts = broker_parts_seeing(topic->topics);
+    reader->seeing_features = broker_features_seeing(topic->topics);
     broker_topic_hold(topic);
     broker_watcher_add(topic, &reader->watcher);
 }
@@ -84,18 +84,19 @@ void broker_reader_view_init(const struct broker_reader *reader, struct broker_s
 }
 
 static bool applies_to_reader(const struct broker_reader *self,
-                              const struct broker_part_kind *kind) {
-    if (kind == &broker_part_transactions) return !self->reads_uncommitted;
-    if (kind == &broker_part_offsets) return !self->kind->sees_deleted;
-    return kind != &broker_part_groups || !self->is_replay;
+                              const struct broker_feature_kind *kind) {
+    if (kind == &broker_feature_transactions) return !self->reads_uncommitted;
+    if (kind == &broker_feature_offsets) return !self->kind->sees_deleted;
+    return kind != &broker_feature_groups || !self->is_replay;
 }
 
 bool broker_reader_features_wait(const struct broker_reader *reader) {
     struct broker_subscription view;
     broker_reader_view_init(reader, &view);
-    for (const struct broker_part *part = reader->topic->parts; part; part = part->next) {
-        if (part->kind->is_dispatch_paused && applies_to_reader(reader, part->kind) &&
-            part->kind->is_dispatch_paused(part, &view))
+    for (const struct broker_feature *feature = reader->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->is_dispatch_paused && applies_to_reader(reader, feature->kind) &&
+            feature->kind->is_dispatch_paused(feature, &view))
             return true;
     }
     return false;
@@ -119,12 +120,13 @@ enum broker_dispatch_decision broker_reader_filter_entry(struct broker_reader *r
                                                          bool is_compacted) {
     enum broker_dispatch_decision decision =
         facts->is_marker ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
-    for (uint64_t rows = reader->seeing_parts; rows && !decision; rows &= rows - 1) {
-        const struct broker_part_kind *kind = reader->topic->topics->parts[__builtin_ctzll(rows)];
+    for (uint64_t rows = reader->seeing_features; rows && !decision; rows &= rows - 1) {
+        const struct broker_feature_kind *kind =
+            reader->topic->topics->features[__builtin_ctzll(rows)];
         if ((is_compacted && !kind->filters_compacted) || !applies_to_reader(reader, kind))
             continue;
         decision = kind->filter_entry(view, entry, facts);
-        if (decision && kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
+        if (decision && kind == &broker_feature_offsets && is_held(reader->topic, entry->ordinal))
             decision = BROKER_DISPATCH_SEND;
     }
     reader->is_blocked = decision == BROKER_DISPATCH_WAIT;

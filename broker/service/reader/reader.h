@@ -6,7 +6,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_READER_READER_H
 #define GEMINGA_BROKER_SERVICE_READER_READER_H
 
-#include "broker/parts/watchers.h"
+#include "broker/features/watchers.h"
 #include "broker/topic/topic.h"
 
 enum broker_reader_state {
@@ -43,7 +43,7 @@ struct broker_reader {
 
     const struct broker_reader_kind *kind;  // for the kinds from here
     struct broker_topic *topic;             // NULL: it is not loaded, or has closed
-    uint64_t seeing_parts;                  // broker_parts_seeing()
+    uint64_t seeing_features;               // broker_features_seeing()
     struct broker_watcher watcher;
     struct rt_timer timer;
     struct rt_account_wait memory_wait;

@@ -1,7 +1,7 @@
 // The stored bytes of topics. The search visits one loop after the other, while the bookies are
 // asked about their disks.
 #include "bookie/client/space.h"
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/service/survey.h"
 #include "broker/storage/log/managed_stats.h"
 

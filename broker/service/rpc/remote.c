@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/parts/replication/cluster_data.h"
+#include "broker/features/replication/cluster_data.h"
 #include "broker/service/rpc/brokers.h"
 #include "broker/service/rpc/remote_wire.h"
 #include "client/topic_request.h"

@@ -1,6 +1,6 @@
 // Visits one loop after the other, notes the sizes of its topics, and enforces the limits there.
 // Meanwhile the first loop changes neither the table of tenants nor `sizes` and `arena`.
-#include "broker/parts/upkeep/tenant_storage.h"
+#include "broker/features/upkeep/tenant_storage.h"
 #include "broker/service/tenants/state.h"
 #include "broker/storage/log/managed_stats.h"
 

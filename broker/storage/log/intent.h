@@ -1,7 +1,7 @@
 // Intents to delete offloaded ledgers. Once a topic's record drops such a ledger, nothing else
 // knows its objects, and a crash or a store that is unavailable would leave them for ever. So the
 // ledgers are first written to a record MANAGED_INTENTS_PATH/FOLDER/NAME, which is deleted when
-// their objects are. broker/parts/upkeep/orphans.h handles the intents that stay.
+// their objects are. broker/features/upkeep/orphans.h handles the intents that stay.
 //
 // An intent has the format of a topic's record. It does not prove that the topic's record has
 // dropped the ledgers, since that write may have failed.

@@ -1,6 +1,6 @@
 // The origin of a ledger: custom metadata that say which record is going to refer to it. With them
-// a ledger can be proved to be an orphan (broker/parts/upkeep/orphans.h). Ledgers of Pulsar and of
-// 0.3 have no origin.
+// a ledger can be proved to be an orphan (broker/features/upkeep/orphans.h). Ledgers of Pulsar and
+// of 0.3 have no origin.
 //
 // The key `geminga/origin` has the value "STORE VERSION PATH". STORE identifies the metadata store
 // of the record, since several clusters may share their bookies. A broker's recipes carry it as

@@ -30,7 +30,7 @@ struct managed_outline {
     uint64_t before, behind;  // number of entries on each side of the one that was asked for
     // The entries' publish times lie in this range. It is 0 to UINT64_MAX if an entry has no time.
     uint64_t earliest_ms, latest_ms;
-    int64_t offsets;  // how many offsets they take (broker/parts/offsets); -1: not known
+    int64_t offsets;  // how many offsets they take (broker/features/offsets); -1: not known
     // From the stamps of the first and the last entry. `offset` is -1 if they have no stamps.
     int64_t offset, first_timestamp_bound, timestamp_bound;
 };

@@ -34,7 +34,8 @@ static void rules_free(struct broker_common *common) {
     rt_free(rt_container_of(common, struct rules, common));
 }
 
-static const struct broker_part_kind rules_kind = {.name = "keeping", .on_loop_stop = rules_free};
+static const struct broker_feature_kind rules_kind = {.name = "keeping",
+                                                      .on_loop_stop = rules_free};
 
 static struct rules *rules_of(const struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &rules_kind);

@@ -48,7 +48,7 @@ rt_err broker_subscription_join(struct broker_subscription *subscription,
     broker_consumer_insert(subscription, consumer);
     broker_ready_consumers_put_last(consumer);
     if (!broker_subscription_is_shared(subscription)) broker_active_update(subscription, consumer);
-    const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
+    const struct broker_feature_kind *const *kind = subscription->topic->topics->features;
     for (; *kind; kind++) {
         if ((*kind)->on_consumer_added) (*kind)->on_consumer_added(consumer);
     }
@@ -58,8 +58,10 @@ rt_err broker_subscription_join(struct broker_subscription *subscription,
 void broker_subscription_leave(struct broker_consumer *consumer) {
     struct broker_subscription *subscription = consumer->subscription;
     if (!subscription) return;
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->before_consumer_remove) part->kind->before_consumer_remove(part, consumer);
+    for (struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->before_consumer_remove)
+            feature->kind->before_consumer_remove(feature, consumer);
     }
     rt_list_remove(&consumer->link);
     subscription->consumer_count--;

@@ -65,8 +65,9 @@ static bool is_kept_by_feature(const struct broker_returned *returned) {
     BROKER_HAPPENED(topic, BROKER_EVENT_RETURNED, returned->ordinal, returned->ordinal,
                     .subscription = returned->subscription, .consumer = returned->consumer,
                     .cause = returned->cause);
-    for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->intercept_redelivery && part->kind->intercept_redelivery(part, returned))
+    for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
+        if (feature->kind->intercept_redelivery &&
+            feature->kind->intercept_redelivery(feature, returned))
             return true;
     }
     return false;

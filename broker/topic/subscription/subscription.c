@@ -108,7 +108,7 @@ static void queue_rewind_record(struct broker_subscription *subscription, uint64
 }
 
 void broker_subscription_reset(struct broker_subscription *subscription, uint64_t done) {
-    const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
+    const struct broker_feature_kind *const *kind = subscription->topic->topics->features;
     // The subscription has consumers if it was deleted and created again since the caller
     // disconnected them.
     broker_subscription_disconnect(subscription);

@@ -13,7 +13,7 @@
 
 #define PROPERTY "geminga.unclaimed"
 
-extern const struct broker_part_kind broker_part_unclaimed;
+extern const struct broker_feature_kind broker_feature_unclaimed;
 
 // A range of ordinals. Empty unless `before` is below `last`.
 struct range {
@@ -29,7 +29,7 @@ struct record {
 // (broker/names/internal_clients.h) is the first to write after a load. Their protocol allows
 // dropping a message that has no receiver.
 struct own_writes {
-    struct broker_part part;
+    struct broker_feature feature;
     uint64_t before;  // all entries behind it are theirs; UINT64_MAX: another producer has come
 };
 
@@ -144,8 +144,9 @@ static struct range unexpired_range(const struct broker_topic *topic, struct ran
 // Returns the entries that were stored since the topic was left without a subscription.
 static struct range late_range(const struct broker_topic *topic, const struct record *record) {
     if (is_subscribed(topic, NULL)) return (struct range){0};
-    const struct broker_part *part = broker_part_of(topic, &broker_part_unclaimed);
-    const uint64_t own = part ? rt_container_of(part, struct own_writes, part)->before : UINT64_MAX;
+    const struct broker_feature *feature = broker_feature_of(topic, &broker_feature_unclaimed);
+    const uint64_t own =
+        feature ? rt_container_of(feature, struct own_writes, feature)->before : UINT64_MAX;
     return unexpired_range(topic, (struct range){record->had, least(last_of(topic), own)});
 }
 
@@ -213,23 +214,23 @@ static void before_subscription_close(struct broker_subscription *subscription, 
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (!broker_label_is_own(producer->name) || topic->writes ||
-        !rt_list_is_empty(&topic->producers) || broker_part_of(topic, &broker_part_unclaimed))
+        !rt_list_is_empty(&topic->producers) || broker_feature_of(topic, &broker_feature_unclaimed))
         return;
     struct own_writes *self = RT_NEW(struct own_writes);
     self->before = last_of(topic);
-    broker_part_add(topic, &self->part, &broker_part_unclaimed);
+    broker_feature_add(topic, &self->feature, &broker_feature_unclaimed);
 }
 
-static void on_producer_added(struct broker_part *part, struct broker_producer *producer) {
+static void on_producer_added(struct broker_feature *feature, struct broker_producer *producer) {
     if (!broker_label_is_own(producer->name))
-        rt_container_of(part, struct own_writes, part)->before = UINT64_MAX;
+        rt_container_of(feature, struct own_writes, feature)->before = UINT64_MAX;
 }
 
-static void destroy(struct broker_part *part) {
-    rt_free(rt_container_of(part, struct own_writes, part));
+static void destroy(struct broker_feature *feature) {
+    rt_free(rt_container_of(feature, struct own_writes, feature));
 }
 
-const struct broker_part_kind broker_part_unclaimed = {
+const struct broker_feature_kind broker_feature_unclaimed = {
     .name = "unclaimed",
     .before_producer_add = before_producer_add,
     .before_cursor_create = before_cursor_create,

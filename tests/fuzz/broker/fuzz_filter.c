@@ -3,7 +3,7 @@
 // an evaluation costs the same each time.
 #include <assert.h>
 
-#include "broker/parts/queues/filters/expression.h"
+#include "broker/features/queues/filters/expression.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { WORK = 100000 };

@@ -2,7 +2,7 @@
 // with the same meaning.
 #include <assert.h>
 
-#include "broker/parts/queues/halves/record.h"
+#include "broker/features/queues/halves/record.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

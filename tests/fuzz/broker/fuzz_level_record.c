@@ -1,7 +1,7 @@
 // A record of the side log of priorities. It labels only entries that the topic has.
 #include <assert.h>
 
-#include "broker/parts/queues/priorities/level_record.h"
+#include "broker/features/queues/priorities/level_record.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { FLOOR = 3, LAST = 5010, WIDE_VERSION = 2 };

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/parts/replication/positions/lacks.h"
-#include "broker/parts/replication/positions/report.h"
+#include "broker/features/replication/positions/lacks.h"
+#include "broker/features/replication/positions/report.h"
 #include "tests/fuzz/fuzz.h"
 
 static void item_check(const struct report_item *item) {

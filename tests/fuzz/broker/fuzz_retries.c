@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/parts/queues/retries/retry_record.h"
-#include "broker/parts/queues/retries/retry_schedule.h"
+#include "broker/features/queues/retries/retry_record.h"
+#include "broker/features/queues/retries/retry_schedule.h"
 #include "tests/fuzz/fuzz.h"
 
 static void state_check(const struct retry_state *state) {

@@ -6,7 +6,7 @@
 
 #include "broker/config/network.h"
 #include "broker/listeners/mqtt/core/endpoints.h"
-#include "broker/parts/queues/shared/queue_values.h"
+#include "broker/features/queues/shared/queue_values.h"
 #include "broker/proxy/config.h"
 #include "client/credentials.h"
 #include "runtime/http/http_origin.h"

@@ -1,7 +1,7 @@
 // A published batch. Each of its pieces has to be an intact entry with the value of its message.
 #include <assert.h>
 
-#include "broker/parts/queues/split/splitter.h"
+#include "broker/features/queues/split/splitter.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/messages.h"
 #include "tests/fuzz/fuzz.h"

@@ -2,9 +2,9 @@
 #include <assert.h>
 
 #include "broker/http/trace/trace_ids.h"
-#include "broker/parts/queues/trace/history_record.h"
-#include "broker/parts/queues/trace/key_run.h"
-#include "broker/parts/queues/trace/message_keys.h"
+#include "broker/features/queues/trace/history_record.h"
+#include "broker/features/queues/trace/key_run.h"
+#include "broker/features/queues/trace/message_keys.h"
 #include "tests/fuzz/fuzz.h"
 
 static void id_check(struct rt_bytes input) {

@@ -1,7 +1,7 @@
 // The snapshot of an idempotent producer: what can be loaded can be saved and loaded again.
 #include <assert.h>
 
-#include "broker/parts/idempotence/table.h"
+#include "broker/features/idempotence/table.h"
 #include "runtime/text/base64.h"
 #include "tests/fuzz/fuzz.h"
 

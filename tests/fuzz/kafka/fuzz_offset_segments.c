@@ -3,9 +3,9 @@
 #include <assert.h>
 
 #include "broker/forms/offset_stamp.h"
-#include "broker/parts/offsets/chunk_ranges.h"
-#include "broker/parts/offsets/segments.h"
-#include "broker/parts/offsets/state.h"
+#include "broker/features/offsets/chunk_ranges.h"
+#include "broker/features/offsets/segments.h"
+#include "broker/features/offsets/state.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_segments(struct rt_bytes text) {

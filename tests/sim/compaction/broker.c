@@ -37,7 +37,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
                                                             .session_timeout_ms = 6000},
                             &why))
         rt_sim_fail(self->base.sim, "%s", why.text);
-    broker_topics_init(&self->topics, &self->storage, broker_parts);
+    broker_topics_init(&self->topics, &self->storage, broker_features);
     self->topics.spaces.creation.is_allowed = true;
     self->topics.options.recipe.shape = (struct ledger_shape){3, 2, 2};
     self->topics.options.entries_max = 7;

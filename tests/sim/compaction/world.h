@@ -3,7 +3,7 @@
 #ifndef GEMINGA_TESTS_SIM_COMPACTION_WORLD_H
 #define GEMINGA_TESTS_SIM_COMPACTION_WORLD_H
 
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "tests/sim/ledger/world.h"
 
 enum { COMPACTED_KEYS = 12, COMPACTED_LEDGERS_MAX = 1000, COMPACTED_BOOKIES = 3 };

@@ -1,7 +1,7 @@
 // Retention and compaction by the configs of topics, and the directory of topics under faults.
 #include <ctype.h>
 
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/storage/log/managed_stats.h"
 #include "proto/kafka/configs.h"
 #include "proto/kafka/records/batch.h"

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "broker/config/log_configs.h"
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/chunk_ranges.h"
-#include "broker/parts/offsets/state.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/offsets/chunk_ranges.h"
+#include "broker/features/offsets/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "tests/sim/kafka/chunking.h"
 #include "tests/sim/kafka/reading.h"

@@ -1,6 +1,6 @@
 // With autoSkipNonRecoverableData a lost entry takes no other message with it, and an object store
 // that hangs stops no producer.
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/file.h"
 #include "runtime/machine.h"

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/parts/parts.h"
+#include "broker/features/features.h"
 #include "tests/sim/kafka/reading.h"
 
 #define WIDE (INT64_C(1) << 40)
@@ -40,13 +40,13 @@ static void expect_number(int64_t base, unsigned number) {
 
 // Loads the topic again with or without the feature, which earlier releases lack.
 static void offsets_support(bool is_supported) {
-    static const struct broker_part_kind *others[64];
-    for (size_t from = 0, to = 0; broker_parts[from]; from++) {
-        if (broker_parts[from] != &broker_part_offsets) others[to++] = broker_parts[from];
+    static const struct broker_feature_kind *others[64];
+    for (size_t from = 0, to = 0; broker_features[from]; from++) {
+        if (broker_features[from] != &broker_feature_offsets) others[to++] = broker_features[from];
     }
     for (unsigned i = 0; i < CLUSTER_BROKERS * CLUSTER_LOOPS; i++)
-        cluster_service(i / CLUSTER_LOOPS, i % CLUSTER_LOOPS)->topics->parts =
-            is_supported ? broker_parts : others;
+        cluster_service(i / CLUSTER_LOOPS, i % CLUSTER_LOOPS)->topics->features =
+            is_supported ? broker_features : others;
     topic_unload();
 }
 

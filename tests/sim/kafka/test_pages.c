@@ -1,5 +1,5 @@
 // Topics whose oldest ledgers are listed in pages, on whole brokers.
-#include "broker/parts/offsets/state.h"
+#include "broker/features/offsets/state.h"
 #include "broker/storage/log/pages/rows.h"
 #include "runtime/file.h"
 #include "runtime/machine.h"

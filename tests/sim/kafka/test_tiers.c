@@ -4,7 +4,7 @@
 
 #include "bookie/client/registry.h"
 #include "broker/http/metrics/offload_metrics.h"
-#include "broker/parts/offload/pressure.h"
+#include "broker/features/offload/pressure.h"
 #include "broker/service/backlogs/backlog.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/storage/log/pages/rows.h"

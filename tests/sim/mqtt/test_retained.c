@@ -5,7 +5,7 @@
 
 #include "broker/listeners/mqtt/core/placement.h"
 #include "broker/listeners/mqtt/feed/feed.h"
-#include "broker/parts/parts.h"
+#include "broker/features/features.h"
 #include "broker/service/handles/message.h"
 #include "broker/storage/log/managed_stats.h"
 #include "client/replicated_entry.h"
@@ -208,7 +208,8 @@ Test(mqtt_retained, the_oldest_deletions_make_room_for_new_ones) {
 }
 
 static void replicator_announce(void *topic) {
-    broker_part_clock.before_producer_add(topic, &(struct broker_producer){.is_replicator = true});
+    broker_feature_clock.before_producer_add(topic,
+                                             &(struct broker_producer){.is_replicator = true});
 }
 
 // The paused bookies delay the read of the last entry, while the brokers' clocks are behind. The

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/parts/queues/shared/side_log.h"
+#include "broker/features/queues/shared/side_log.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/service/cluster.h"
 

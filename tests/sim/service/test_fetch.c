@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/offsets.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/offsets/offsets.h"
 #include "broker/service/handles/handle.h"
 #include "broker/service/identity.h"
 #include "broker/storage/log/managed_proof.h"

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "broker/names/former_standby.h"
-#include "broker/parts/former_standby/record.h"
-#include "broker/parts/offsets/offsets.h"
-#include "broker/parts/replication/positions/group_state.h"
+#include "broker/features/former_standby/record.h"
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/replication/positions/group_state.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "tests/sim/service/fetching.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/service/machines/machines.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/service/cluster.h"

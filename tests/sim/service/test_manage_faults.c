@@ -1,7 +1,7 @@
 // Growths of a topic and deletions of a namespace, while one of two brokers fails.
 #include <stdio.h>
 
-#include "broker/parts/parts.h"
+#include "broker/features/features.h"
 #include "broker/topic/entry.h"
 #include "tests/sim/service/managing.h"
 
@@ -250,8 +250,9 @@ static void taking_begin(void *topic) {
     struct broker_publish publish = {.producer =
                                          &(struct broker_producer){.state = BROKER_PRODUCER_IN},
                                      .facts = &(struct broker_entry_facts){.messages = 1}};
-    struct broker_part *part = broker_part_of(topic, &broker_part_added_partition);
-    cr_assert_eq(part->kind->check_publish(part, &publish, RT_BYTES(NULL, 0)), BROKER_PUBLISH_WAIT);
+    struct broker_feature *feature = broker_feature_of(topic, &broker_feature_added_partition);
+    cr_assert_eq(feature->kind->check_publish(feature, &publish, RT_BYTES(NULL, 0)),
+                 BROKER_PUBLISH_WAIT);
 }
 
 Test(manage, a_recreated_subscription_hides_no_other_from_an_added_partition) {

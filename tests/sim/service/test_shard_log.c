@@ -1,7 +1,7 @@
 // The log of an MQTT shard under kills, and against Pulsar's means of deleting messages.
 #include <stdio.h>
 
-#include "broker/parts/compaction/compaction.h"
+#include "broker/features/compaction/compaction.h"
 #include "broker/storage/log/managed_stats.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/service/shard_model.h"

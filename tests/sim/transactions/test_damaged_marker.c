@@ -1,6 +1,6 @@
 // An entry, mostly the marker of a transaction, is damaged in every replica of a loaded topic.
-#include "broker/parts/transactions/stats.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/transactions/stats.h"
+#include "broker/features/transactions/transactions.h"
 #include "broker/service/backlogs/backlog.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/origin.h"

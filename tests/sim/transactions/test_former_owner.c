@@ -1,7 +1,7 @@
 // A broker that has lost a topic without knowing it gets requests of transactions, or changes the
 // topic's records. The test plays the new owner, which opens these records from the other broker.
-#include "broker/parts/transactions/ack_record.h"
-#include "broker/parts/transactions/pending_acks.h"
+#include "broker/features/transactions/ack_record.h"
+#include "broker/features/transactions/pending_acks.h"
 #include "broker/service/attach/transactions.h"
 #include "broker/service/identity.h"
 #include "broker/storage/log/cursor_internal.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/transactions/buffer.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/transactions/buffer.h"
 #include "proto/pulsar/pulsar.h"
 #include "tests/sim/queues/split/driver.h"
 
@@ -117,8 +117,9 @@ static uint64_t read_after_kill(void) {
     cr_assert_eq(driver.delivery_count, count);
     for (unsigned i = 0; i < count; i++)
         cr_assert_eq(driver.deliveries[i].number, test.first + i * COMMITS);
-    const struct broker_txn_buffer *buffer = rt_container_of(
-        broker_part_of(driver.topic, &broker_part_transactions), struct broker_txn_buffer, part);
+    const struct broker_txn_buffer *buffer =
+        rt_container_of(broker_feature_of(driver.topic, &broker_feature_transactions),
+                        struct broker_txn_buffer, feature);
     return broker_ledger_list_last(managed_ledger_spans(driver.topic->log)) + 1 - buffer->from;
 }
 
@@ -131,7 +132,7 @@ static bool replays_all(void) {
 // THE TOPIC WITH SNAPSHOTS
 
 static struct broker_snapshots *snapshots(void) {
-    return rt_container_of(broker_common_of(driver.topic->topics, &broker_part_transactions),
+    return rt_container_of(broker_common_of(driver.topic->topics, &broker_feature_transactions),
                            struct broker_snapshots, common);
 }
 

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/compaction/chunks.h"
+#include "broker/features/compaction/chunks.h"
 
 Test(broker_chunks, chunks_share_the_fate_of_the_last_one) {
     struct broker_chunks chunks = {0};

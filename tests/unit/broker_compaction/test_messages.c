@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/parts/compaction/messages.h"
+#include "broker/features/compaction/messages.h"
 #include "runtime/codec.h"
 #include "runtime/mem.h"
 

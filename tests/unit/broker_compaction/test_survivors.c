@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/parts/compaction/survivors.h"
+#include "broker/features/compaction/survivors.h"
 #include "runtime/mem.h"
 
 static const uint64_t seed[2] = {1, 2};

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/parts/parts.h"
+#include "broker/features/features.h"
 
 static struct broker_storage no_storage;  // calls to it end in stage_faults.c
 
@@ -118,7 +118,7 @@ static void open_now(struct stage *stage) {
     stage->log.tail.bytes_max = SIZE_MAX;
     broker_ledger_list_append(&stage->log.ledger_list, STAGE_LEDGER, 0);
     stage->topics.released = broker_topic_released;
-    stage->topics.parts = broker_parts;
+    stage->topics.features = broker_features;
     stage->topics.storage = &no_storage;
     stage->topic.topics = &stage->topics;
     stage->topic.log = &stage->log;
@@ -171,10 +171,10 @@ static void close_now(struct stage *stage) {
     cursors_free(&stage->topic.cursors);
     HASH_DEL(stage->topic.subscriptions, stage->subscription);
     broker_subscription_free(stage->subscription);
-    for (struct broker_part *part = stage->topic.parts; part; part = part->next) {
-        if (part->kind->on_topic_close) part->kind->on_topic_close(part, false);
+    for (struct broker_feature *feature = stage->topic.features; feature; feature = feature->next) {
+        if (feature->kind->on_topic_close) feature->kind->on_topic_close(feature, false);
     }
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
     rt_free(stage->topic.in);
     rt_free(stage->topic.out);
     rt_free(stage->topic.writes);

@@ -1,8 +1,8 @@
 // When the log of acknowledgements within transactions is read, and which of its records count. The
 // log itself is replaced: the linker redirects its functions here.
-#include "broker/parts/parts.h"
-#include "broker/parts/transactions/ack_log.h"
-#include "broker/parts/transactions/pending_acks.h"
+#include "broker/features/features.h"
+#include "broker/features/transactions/ack_log.h"
+#include "broker/features/transactions/pending_acks.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct broker_storage storage;
@@ -55,7 +55,7 @@ static void load(struct stage *stage) {
     stage_answer_records(RT_OK, "");
     subscription = stage_cursor(stage, "c");
     subscription->cursor->ledger = &stage->log;
-    broker_part_pending_acks.on_subscription_open(subscription);
+    broker_feature_pending_acks.on_subscription_open(subscription);
 }
 
 static void begin(struct stage *stage) {
@@ -69,8 +69,8 @@ static void begin(struct stage *stage) {
 }
 
 static bool waits(const struct stage *stage) {
-    return broker_part_pending_acks.is_dispatch_paused(
-        broker_part_of(&stage->topic, &broker_part_pending_acks), subscription);
+    return broker_feature_pending_acks.is_dispatch_paused(
+        broker_feature_of(&stage->topic, &broker_feature_pending_acks), subscription);
 }
 
 static void open_log(struct stage *stage) {
@@ -92,7 +92,7 @@ static void replay(struct stage *stage) {
 }
 
 static void close_log(struct stage *stage) {
-    broker_part_pending_acks.before_subscription_close(subscription, false);
+    broker_feature_pending_acks.before_subscription_close(subscription, false);
     stage->topic.holds = 0;
 }
 

@@ -1,5 +1,5 @@
 // Deduplication starts although some entries are damaged in all replicas.
-#include "broker/parts/dedup/dedup.h"
+#include "broker/features/dedup/dedup.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static void load(struct stage *stage) {
@@ -7,18 +7,18 @@ static void load(struct stage *stage) {
     rt_list_init(&stage->topic.waiting);
     broker_admission_init(&stage->topic);
     stage->topic.settings.deduplicates = true;
-    broker_topic_parts_configure(&stage->topic);
+    broker_topic_features_configure(&stage->topic);
 }
 
 static struct broker_dedup *dedup_of(const struct stage *stage) {
-    return rt_container_of(stage->topic.parts, struct broker_dedup, part);
+    return rt_container_of(stage->topic.features, struct broker_dedup, feature);
 }
 
 static void unload(struct stage *stage) {
     struct managed_cursor *cursor = dedup_of(stage)->cursor;
     dedup_of(stage)->state = BROKER_DEDUP_OFF;
     dedup_of(stage)->cursor = NULL;
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
     if (cursor) broker_acks_fini(&cursor->acks);
     rt_free(cursor);
 }

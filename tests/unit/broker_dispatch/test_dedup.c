@@ -1,6 +1,6 @@
 // Which entries count as duplicates on a topic that gets messages of another cluster.
-#include "broker/parts/dedup/dedup.h"
-#include "broker/parts/parts.h"
+#include "broker/features/dedup/dedup.h"
+#include "broker/features/features.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct broker_dedup *dedup;
@@ -17,7 +17,7 @@ rt_err __wrap_broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequen
 
 static void deduplicates(struct stage *stage, bool is_on) {
     stage->topic.settings.deduplicates = is_on;
-    broker_topic_parts_configure(&stage->topic);
+    broker_topic_features_configure(&stage->topic);
 }
 
 // Deduplication is on, as it is after the first entry of a replicator.
@@ -25,7 +25,7 @@ static void begin(struct stage *stage) {
     dedup = RT_NEW(struct broker_dedup);
     rt_list_init(&stage->topic.producers);
     stage->topic.name.is_persistent = true;
-    broker_part_add(&stage->topic, &dedup->part, &broker_part_dedup);
+    broker_feature_add(&stage->topic, &dedup->feature, &broker_feature_dedup);
     dedup->state = BROKER_DEDUP_ON;
     dedup->has_lasting = true;
     producer = (struct broker_producer){
@@ -34,10 +34,10 @@ static void begin(struct stage *stage) {
 }
 
 static void end(struct stage *stage) {
-    broker_part_dedup.on_producer_removed(&dedup->part, &producer);
+    broker_feature_dedup.on_producer_removed(&dedup->feature, &producer);
     rt_list_remove(&producer.link);
     dedup->state = BROKER_DEDUP_OFF;
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
 }
 
 // Begins to publish an entry of the producer `p`. Returns whether it is to be stored.
@@ -50,7 +50,7 @@ static bool begins(struct broker_publish *publish, uint64_t sequence) {
     publish->topic = producer.topic;
     proto_pulsar_entry_encode(&metadata, RT_BYTES(NULL, 0), &w);
     enum broker_publish_decision decision =
-        broker_part_dedup.check_publish(&dedup->part, publish, rt_buf_bytes(&entry));
+        broker_feature_dedup.check_publish(&dedup->feature, publish, rt_buf_bytes(&entry));
     rt_buf_fini(&entry);
     return decision == BROKER_PUBLISH_CONTINUE;
 }
@@ -59,7 +59,7 @@ static bool begins(struct broker_publish *publish, uint64_t sequence) {
 static bool publishes(uint64_t sequence) {
     struct broker_publish publish = {0};
     bool is_new = begins(&publish, sequence);
-    if (is_new) broker_part_dedup.on_append_done(&dedup->part, &publish, RT_OK);
+    if (is_new) broker_feature_dedup.on_append_done(&dedup->feature, &publish, RT_OK);
     return is_new;
 }
 
@@ -88,10 +88,10 @@ static void wait_for_another(struct stage *stage) {
     struct broker_publish first = {0}, second = {0};
     deduplicates(stage, true);
     cr_expect(begins(&first, 100) && begins(&second, 101));
-    broker_part_dedup.on_append_done(&dedup->part, &second, RT_EREFUSED);
+    broker_feature_dedup.on_append_done(&dedup->feature, &second, RT_EREFUSED);
     cr_expect(begins(&second, 101), "an entry that was never stored counts as a duplicate");
-    broker_part_dedup.on_append_done(&dedup->part, &first, RT_OK);
-    broker_part_dedup.on_append_done(&dedup->part, &second, RT_OK);
+    broker_feature_dedup.on_append_done(&dedup->feature, &first, RT_OK);
+    broker_feature_dedup.on_append_done(&dedup->feature, &second, RT_OK);
     cr_expect(!publishes(100) && !publishes(101) && publishes(102));
 }
 
@@ -108,7 +108,7 @@ static void replicate(struct stage *stage) {
     producer.name = RT_BYTES_LITERAL("pulsar.repl.west-->east");
     producer.is_replicator = true;
     deduplicates(stage, false);
-    broker_part_dedup.on_producer_added(&dedup->part, &producer);
+    broker_feature_dedup.on_producer_added(&dedup->feature, &producer);
     cr_expect(publishes(100));
     cr_expect(publishes(0), "the producer in the other cluster has begun again");
 }
@@ -128,17 +128,17 @@ static void replicator_arrives(struct stage *stage) {
     broker_admission_init(&stage->topic);
     stage->topic.name.is_persistent = true;
     stage_fail_cursors(1);
-    broker_part_dedup.before_producer_add(&stage->topic, &replicator);
+    broker_feature_dedup.before_producer_add(&stage->topic, &replicator);
 }
 
 static void admission_check(struct stage *stage) {
     static const struct broker_producer replicator = {.name = RT_BYTES_LITERAL("r"),
                                                       .is_replicator = true},
                                         local = {.name = RT_BYTES_LITERAL("p")};
-    struct broker_part *part = stage->topic.parts;
-    dedup = rt_container_of(part, struct broker_dedup, part);
-    cr_expect(broker_part_dedup.is_producer_ready(part, &local));
-    cr_expect_eq(broker_part_dedup.is_producer_ready(part, &replicator),
+    struct broker_feature *feature = stage->topic.features;
+    dedup = rt_container_of(feature, struct broker_dedup, feature);
+    cr_expect(broker_feature_dedup.is_producer_ready(feature, &local));
+    cr_expect_eq(broker_feature_dedup.is_producer_ready(feature, &replicator),
                  dedup->state == BROKER_DEDUP_ON);
     cr_expect_eq(stage->topic.state, BROKER_TOPIC_READY);
 }
@@ -147,7 +147,7 @@ static void cursor_free(struct stage *stage) {
     dedup->state = BROKER_DEDUP_OFF;
     broker_acks_fini(&dedup->cursor->acks);
     rt_free(dedup->cursor);
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
 }
 
 Test(broker_dedup, failed_cursor_is_opened_again_and_clients_of_the_topic_go_on) {
@@ -169,9 +169,9 @@ static void closes_after_failure(struct stage *stage) {
     uint64_t consumed = 0;
     (void)stage;
     dedup->state = BROKER_DEDUP_CLOSING;
-    cr_expect(!broker_part_dedup.is_producer_ready(&dedup->part, &replicator));
+    cr_expect(!broker_feature_dedup.is_producer_ready(&dedup->feature, &replicator));
     dedup->state = BROKER_DEDUP_OPENING;
-    cr_expect(!broker_part_dedup.limit_trim(&dedup->part, &consumed));
+    cr_expect(!broker_feature_dedup.limit_trim(&dedup->feature, &consumed));
 }
 
 // Its entries would be stored twice, or the positions of earlier ones be forgotten.

@@ -1,4 +1,4 @@
-#include "broker/parts/delayed/delay_block.h"
+#include "broker/features/delayed/delay_block.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static const enum broker_subscription_type shared = BROKER_SUB_SHARED,

@@ -1,6 +1,6 @@
 // Which topics a broker terminates because its cluster migrates, and when their clients move.
-#include "broker/parts/parts.h"
-#include "broker/parts/replication/migration.h"
+#include "broker/features/features.h"
+#include "broker/features/replication/migration.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct broker_storage storage;
@@ -33,8 +33,8 @@ static void configure(struct stage *stage) {
     broker_admission_init(&stage->topic);
     HASH_ADD_KEYPTR(hh, stage->topics.items, stage->topic.full, strlen(stage->topic.full),
                     &stage->topic);
-    broker_part_migration.on_loop_start(&stage->topics);
-    broker_part_migration.on_settings_change(&stage->topic);
+    broker_feature_migration.on_loop_start(&stage->topics);
+    broker_feature_migration.on_settings_change(&stage->topic);
 }
 
 static void end(struct stage *stage) {

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/parts/transactions/ack_record.h"
-#include "broker/parts/transactions/ended_txns.h"
-#include "broker/parts/transactions/held_acks.h"
+#include "broker/features/transactions/ack_record.h"
+#include "broker/features/transactions/ended_txns.h"
+#include "broker/features/transactions/held_acks.h"
 #include "runtime/loop.h"
 #include "runtime/mem.h"
 

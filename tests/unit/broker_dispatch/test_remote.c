@@ -1,6 +1,6 @@
 // The client of another cluster, whose token is in a file. The linker redirects the calls to the
 // metadata service and the client here.
-#include "broker/parts/replication/remote.h"
+#include "broker/features/replication/remote.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct {

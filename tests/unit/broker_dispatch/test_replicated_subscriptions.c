@@ -1,6 +1,6 @@
 // Snapshots of replicated subscriptions. The linker redirects the publishing of markers here.
-#include "broker/parts/parts.h"
-#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/features/features.h"
+#include "broker/features/replication/replicated_subscriptions.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct {

@@ -1,5 +1,5 @@
 // Which cursors for replication a topic gets.
-#include "broker/parts/parts.h"
+#include "broker/features/features.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct rt_buf overrides;
@@ -16,7 +16,7 @@ static void list_set(struct stage *stage, const char *clusters) {
 static void load(struct stage *stage) {
     struct broker_topic_loading loading = {0};
     stage->topic.loading = &loading;
-    broker_part_replication.on_topic_load(&stage->topic, false);
+    broker_feature_replication.on_topic_load(&stage->topic, false);
     stage->topic.loading = NULL;
     cr_expect_eq(broker_topic_subscribing_count(&stage->topic), 0);
 }
@@ -50,16 +50,16 @@ Test(broker_replicated_topic, a_list_without_this_cluster_creates_no_cursors) {
 
 static void begin(struct stage *stage) {
     list_set(stage, "[\"east\",\"west\"]");
-    broker_part_replication.on_loop_start(&stage->topics);
+    broker_feature_replication.on_loop_start(&stage->topics);
     stage_fail_cursors(2);
-    broker_part_replication.on_settings_change(&stage->topic);
+    broker_feature_replication.on_settings_change(&stage->topic);
 }
 
 static void end(struct stage *stage) {
     struct broker_subscription *made = stage->topic.cursors;
     struct managed_cursor *cursor = made->cursor;
-    broker_part_replication.on_topic_close(stage->topic.parts, false);
-    broker_parts_end(&stage->topic);
+    broker_feature_replication.on_topic_close(stage->topic.features, false);
+    broker_features_end(&stage->topic);
     HASH_DEL(stage->topic.cursors, made);
     broker_subscription_free(made);
     broker_acks_fini(&cursor->acks);

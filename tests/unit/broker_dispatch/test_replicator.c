@@ -1,9 +1,9 @@
 // A replicator and another cluster that answers when the test says so. The linker redirects the
 // calls to the client of the other cluster here.
-#include "broker/parts/parts.h"
-#include "broker/parts/replication/policy.h"
-#include "broker/parts/replication/replicator.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/features.h"
+#include "broker/features/replication/policy.h"
+#include "broker/features/replication/replicator.h"
+#include "broker/features/transactions/transactions.h"
 #include "broker/topic/sampled.h"
 #include "tests/unit/broker_dispatch/stage.h"
 

@@ -1,5 +1,5 @@
 // A subscription reads only the entries that it still has to deliver.
-#include "broker/parts/delayed/delays.h"
+#include "broker/features/delayed/delays.h"
 #include "runtime/random.h"
 #include "tests/unit/broker_dispatch/stage.h"
 

@@ -1,7 +1,7 @@
 // Broker entry metadata: the message index continues after the last entry of the topic. Offsets
 // pass those of failed appends.
-#include "broker/parts/entry_metadata.h"
-#include "broker/parts/offsets/state.h"
+#include "broker/features/entry_metadata.h"
+#include "broker/features/offsets/state.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct rt_slice stored;
@@ -28,21 +28,21 @@ static void load(struct stage *stage) {
     stage->topic.settings.adds_broker_times = stage->topic.settings.adds_indexes = true;
     stage->topic.name.is_persistent = true;
     rt_list_init(&stage->topic.waiting);
-    broker_part_entry_metadata.on_topic_load(&stage->topic, false);
+    broker_feature_entry_metadata.on_topic_load(&stage->topic, false);
 }
 
 static void publish(struct stage *stage) {
     uint8_t label[BROKER_ENTRY_HEADROOM];
     struct broker_append append = {.metadata = rt_writer_over(label, sizeof(label))};
     struct broker_publish publish = {.stored = {.messages = 3}};
-    broker_part_entry_metadata.before_append(stage->topic.parts, &publish, &append);
+    broker_feature_entry_metadata.before_append(stage->topic.features, &publish, &append);
     stored = entry_of(stage, RT_BYTES(label, append.metadata.written), "batch of three");
     stage_store(stage, stored);
 }
 
 static void unload(struct stage *stage) {
     rt_slice_drop(&stored);
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
 }
 
 static void check(const struct stage *stage, uint64_t index) {
@@ -94,8 +94,8 @@ Test(broker_stamping, message_index_continues_after_damaged_entries) {
     stage_fail_reads(2, 3, RT_ECORRUPT);
     stage_turn(&stage, load);
     cr_expect_eq(stage.topic.err, RT_OK);
-    cr_expect_eq(rt_container_of(stage.topic.parts, struct broker_entry_metadata, part)->index,
-                 2 + 2);
+    cr_expect_eq(
+        rt_container_of(stage.topic.features, struct broker_entry_metadata, feature)->index, 2 + 2);
     stage_turn(&stage, publish);
     stage_turn(&stage, unload);
     stage_close(&stage);
@@ -111,15 +111,16 @@ static int64_t offset_after_failures(struct stage *stage) {
     offsets->is_known = true;
     offsets->next = offsets->segments.end.offset = 10;
     rt_list_init(&offsets->queries);
-    broker_part_add(&stage->topic, &offsets->part, &broker_part_offsets);
+    broker_feature_add(&stage->topic, &offsets->feature, &broker_feature_offsets);
     for (unsigned i = 0; i < 3; i++) {
         publishes[i] =
             (struct broker_publish){.topic = &stage->topic, .facts = &facts, .is_appended = true};
         for (unsigned failed = 0; i == 2 && failed < 2; failed++)
-            broker_part_offsets.on_append_done(&offsets->part, &publishes[failed], RT_EUNREACHABLE);
-        broker_part_offsets.before_append(&offsets->part, &publishes[i], &append);
+            broker_feature_offsets.on_append_done(&offsets->feature, &publishes[failed],
+                                                  RT_EUNREACHABLE);
+        broker_feature_offsets.before_append(&offsets->feature, &publishes[i], &append);
     }
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
     return publishes[2].offset;
 }
 

@@ -1,9 +1,9 @@
 // Transactions on a topic of this broker: what readers get while transactions are open, after they
 // have ended, and after a restart.
-#include "broker/parts/parts.h"
-#include "broker/parts/transactions/marker.h"
-#include "broker/parts/transactions/stats.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/features.h"
+#include "broker/features/transactions/marker.h"
+#include "broker/features/transactions/stats.h"
+#include "broker/features/transactions/transactions.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 enum { SENDS_MAX = 32 };
@@ -139,13 +139,13 @@ Test(broker_transaction_buffer, open_transaction_holds_back_all_later_messages) 
 
 static void load_now(struct stage *stage) {
     static struct proto_ml_property property;
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
     stage->topic.held_from = 0;
     property = (struct proto_ml_property){RT_BYTES_LITERAL("geminga.transactions"),
                                           rt_bytes_of(stage->property)};
     stage->info.info.properties = &property;
     stage->info.info.property_count = 1;
-    broker_part_transactions.on_topic_load(&stage->topic, false);
+    broker_feature_transactions.on_topic_load(&stage->topic, false);
 }
 
 Test(broker_transaction_buffer, aborted_messages_are_never_delivered) {
@@ -169,7 +169,7 @@ Test(broker_transaction_buffer, aborted_messages_are_never_delivered) {
 
 // The position from which the log is replayed moves on with each new ledger.
 static void roll_now(struct stage *stage) {
-    broker_part_transactions.on_ledger_rollover(&stage->topic);
+    broker_feature_transactions.on_ledger_rollover(&stage->topic);
 }
 
 Test(broker_transaction_buffer, aborts_before_the_replayed_part_of_the_log_are_found) {
@@ -206,7 +206,7 @@ Test(broker_transaction_buffer, old_parts_of_the_log_are_read_beside_new_transac
 }
 
 static void look_after_now(struct stage *stage) {
-    broker_part_transactions.on_periodic_check(stage->topic.parts);
+    broker_feature_transactions.on_periodic_check(stage->topic.features);
 }
 
 Test(broker_transaction_buffer, committed_transactions_do_not_use_up_the_memory) {
@@ -262,11 +262,11 @@ static void reload_now(struct stage *stage) {
     static struct proto_ml_property properties[] = {
         {RT_BYTES_LITERAL("geminga.transactions"), RT_BYTES_LITERAL("7:-1")},
         {RT_BYTES_LITERAL("geminga.transaction.0:7"), RT_BYTES_LITERAL("abort")}};
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
     stage->topic.held_from = 0;
     stage->info.info.properties = properties;
     stage->info.info.property_count = 2;
-    broker_part_transactions.on_topic_load(&stage->topic, false);
+    broker_feature_transactions.on_topic_load(&stage->topic, false);
 }
 
 Test(broker_transaction_buffer, transactions_end_on_a_terminated_topic) {

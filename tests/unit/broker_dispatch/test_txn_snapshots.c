@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/parts/parts.h"
-#include "broker/parts/transactions/snapshots.h"
-#include "broker/parts/transactions/transactions.h"
+#include "broker/features/features.h"
+#include "broker/features/transactions/snapshots.h"
+#include "broker/features/transactions/transactions.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static const char topic[] = "persistent://a/b/t";
@@ -230,7 +230,7 @@ void __wrap_broker_snapshot_put(struct broker_snapshots *self, const struct brok
 static void begin_now(struct stage *stage) {
     stage->topic.settings.transacts = stage->topic.name.is_persistent = true;
     stage->topic.name.full = rt_bytes_of(topic);
-    broker_common_add(&stage->topics, &store.snapshots.common, &broker_part_transactions);
+    broker_common_add(&stage->topics, &store.snapshots.common, &broker_feature_transactions);
 }
 
 static void answer_now(struct stage *stage) {
@@ -292,11 +292,11 @@ static void load_now(struct stage *stage) {
     storage.context.records = (struct meta_records *)stage->topic.loop;
     stage->topics.storage = &storage;
     begin_now(stage);
-    broker_part_transactions.on_topic_load(&stage->topic, false);
+    broker_feature_transactions.on_topic_load(&stage->topic, false);
 }
 
 static void configure_now(struct stage *stage) {
-    broker_part_transactions.on_settings_change(&stage->topic);
+    broker_feature_transactions.on_settings_change(&stage->topic);
 }
 
 // The subscription has acknowledged everything up to the message of the open transaction, and would
@@ -382,7 +382,7 @@ static void load_from_last(struct stage *stage) {
                                              RT_BYTES_LITERAL("7:4")};
     stage->info.info.properties = &start;
     stage->info.info.property_count = 1;
-    broker_part_transactions.on_topic_load(&stage->topic, false);
+    broker_feature_transactions.on_topic_load(&stage->topic, false);
 }
 
 // The end of a transaction makes a new snapshot due, which needs the former one, too.
@@ -412,7 +412,7 @@ Test(broker_txn_snapshots, snapshot_is_read_before_old_messages_are_delivered) {
 
 // The topic with snapshots may be one that closes, too.
 static void close_now(struct stage *stage) {
-    broker_part_transactions.on_topic_close(stage->topic.parts, false);
+    broker_feature_transactions.on_topic_close(stage->topic.features, false);
     cr_expect_eq(stage->topic.holds, 0);
 }
 

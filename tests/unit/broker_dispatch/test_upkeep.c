@@ -1,8 +1,8 @@
 // Periodic maintenance of topics: it does not expire or delete entries that are still needed.
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/dedup/dedup.h"
-#include "broker/parts/entry_metadata.h"
-#include "broker/parts/upkeep/upkeep.h"
+#include "broker/features/compaction/compaction.h"
+#include "broker/features/dedup/dedup.h"
+#include "broker/features/entry_metadata.h"
+#include "broker/features/upkeep/upkeep.h"
 #include "broker/topic/trimming.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
@@ -19,7 +19,7 @@ static void start(struct stage *stage) {
     topic->settings.deletes_any_idle = true;
     rt_list_init(&topic->waiting);
     rt_list_init(&topic->producers);
-    broker_part_upkeep.on_loop_start(&stage->topics);
+    broker_feature_upkeep.on_loop_start(&stage->topics);
     broker_upkeep_set_intervals(&stage->topics, &paces);
 }
 
@@ -133,7 +133,7 @@ Test(broker_upkeep, maintenance_round_slows_down_while_many_of_its_jobs_are_unde
 static void compaction_begin(struct stage *stage) {
     stage->topic.settings.compaction_bytes = 1;
     stage_fail_cursors(10);
-    broker_part_compaction.on_settings_change(&stage->topic);
+    broker_feature_compaction.on_settings_change(&stage->topic);
 }
 
 // Only the cursor of compactions keeps the messages of a system topic.
@@ -376,13 +376,13 @@ static struct broker_dedup *dedup;
 
 static void dedup_begin(struct stage *stage) {
     dedup = RT_NEW(struct broker_dedup);
-    broker_part_add(&stage->topic, &dedup->part, &broker_part_dedup);
+    broker_feature_add(&stage->topic, &dedup->feature, &broker_feature_dedup);
     dedup->cursor = &stage->cursors[STAGE_CURSORS - 1];
 }
 
 static void dedup_end(struct stage *stage) {
     dedup->state = BROKER_DEDUP_OFF;
-    broker_parts_end(&stage->topic);
+    broker_features_end(&stage->topic);
 }
 
 static void snapshot_begin(struct stage *stage) {
@@ -439,7 +439,7 @@ static void truncate_and_go_on(struct stage *stage) {
     dedup->state = BROKER_DEDUP_ON;
     dedup->cursor->ledger = &stage->log;
     struct broker_entry_metadata *metadata = RT_NEW(struct broker_entry_metadata);
-    broker_part_add(&stage->topic, &metadata->part, &broker_part_entry_metadata);
+    broker_feature_add(&stage->topic, &metadata->feature, &broker_feature_entry_metadata);
     stage->topic.settings.adds_indexes = true;
     metadata->index = 99;
     truncate_all(stage);

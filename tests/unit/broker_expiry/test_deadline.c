@@ -1,4 +1,4 @@
-#include "broker/parts/queues/expiry/deadline.h"
+#include "broker/features/queues/expiry/deadline.h"
 #include "tests/unit/broker_expiry/entries.h"
 
 enum { NOW_MS = 5000 };

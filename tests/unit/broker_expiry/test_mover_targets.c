@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/shared/mover_targets.h"
+#include "broker/features/queues/shared/mover_targets.h"
 
 static struct broker_name source(void) {
     struct broker_name name;

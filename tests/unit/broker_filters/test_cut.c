@@ -1,8 +1,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/parts/queues/filters/cut.h"
-#include "broker/parts/queues/filters/filter.h"
+#include "broker/features/queues/filters/cut.h"
+#include "broker/features/queues/filters/filter.h"
 #include "broker/topic/entry.h"
 #include "runtime/codec.h"
 #include "tests/unit/broker_filters/entries.h"

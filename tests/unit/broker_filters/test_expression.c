@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/filters/expression.h"
+#include "broker/features/queues/filters/expression.h"
 #include "tests/unit/broker_filters/entries.h"
 
 enum { WORK = 1 << 24 };

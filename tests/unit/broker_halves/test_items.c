@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/halves/items.h"
+#include "broker/features/queues/halves/items.h"
 
 // Keys that are not hashed make long runs in the index.
 static struct half_key key_of(uint64_t number) {

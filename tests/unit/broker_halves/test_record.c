@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/halves/record.h"
+#include "broker/features/queues/halves/record.h"
 #include "broker/topic/entry_properties.h"
 
 // `pairs` are names and values, and end with NULL.

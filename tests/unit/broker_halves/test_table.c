@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/halves/table.h"
+#include "broker/features/queues/halves/table.h"
 
 enum { LOG_MAX = 400, IDS = 4, NOT_SETTLED = 0 };
 

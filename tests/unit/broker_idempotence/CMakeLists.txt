@@ -1,1 +1,1 @@
-gem_unit_test(broker_idempotence SOURCES test_table.c DEPENDS gem_broker_parts gem_proto gem_runtime)
+gem_unit_test(broker_idempotence SOURCES test_table.c DEPENDS gem_broker_features gem_proto gem_runtime)

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/idempotence/table.h"
+#include "broker/features/idempotence/table.h"
 
 enum { NOW_MS = 1000 };
 

@@ -1,1 +1,1 @@
-gem_unit_test(broker_offsets SOURCES test_segments.c DEPENDS gem_broker_parts gem_broker_forms gem_proto gem_runtime)
+gem_unit_test(broker_offsets SOURCES test_segments.c DEPENDS gem_broker_features gem_broker_forms gem_proto gem_runtime)

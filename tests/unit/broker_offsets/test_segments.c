@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "broker/forms/offset_stamp.h"
-#include "broker/parts/offsets/segments.h"
+#include "broker/features/offsets/segments.h"
 #include "tests/lib/pulsar_formats.h"
 
 static const struct broker_ledger_span first = {7, 10, 5}, second = {9, 15, 3};

@@ -24,7 +24,7 @@ static const struct row {
     {"publishRate", "{'publishThrottlingRateInMsg':7,'publishThrottlingRateInByte':8}", NULL},
     {"dispatchRate", RATE, NULL},
     {"subscriptionDispatchRate", RATE, NULL},
-    {"replicatorDispatchRate", RATE, "broker/parts/replication/policy.c"},
+    {"replicatorDispatchRate", RATE, "broker/features/replication/policy.c"},
     {"subscribeRate", "{'subscribeThrottlingRatePerConsumer':7,'ratePeriodInSecond':8}", NULL},
     {"messageTTL", "7", NULL},
     {"retention", "{'retentionTimeInMinutes':7,'retentionSizeInMB':8}", NULL},
@@ -66,7 +66,7 @@ static const struct row {
     {"replication", "['a','b']", NULL},
     {"shadowTopics", "['a']", NULL},
     {"properties", "{'a':'b'}", "broker/topic/properties.c"},
-    {"resourcegroup", "'a'", "broker/parts/groups/groups.c"},
+    {"resourcegroup", "'a'", "broker/features/groups/groups.c"},
 };
 
 static json_t *json_of(const char *quoted) {

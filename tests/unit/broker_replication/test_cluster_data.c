@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/parts/replication/cluster_data.h"
+#include "broker/features/replication/cluster_data.h"
 
 static char none[] = "", ca[] = "/ca.pem", token[] = "token", params[] = "token:mine";
 

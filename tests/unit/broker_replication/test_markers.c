@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/parts/replication/markers.h"
+#include "broker/features/replication/markers.h"
 
 // Golden entries of docs/protocols/pulsar-geo-replication.md, 15.
 static void expect(const struct replication_marker *marker, const char *to, const char *hex) {

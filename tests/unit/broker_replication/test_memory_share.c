@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/replication/memory_share.h"
+#include "broker/features/replication/memory_share.h"
 
 enum { TOPICS = 10000, READ = 64 << 10, MEMORY = 512 << 20 };
 

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/replication/policy.h"
+#include "broker/features/replication/policy.h"
 #include "proto/pulsar/pulsar.h"
 
 static struct replication_policy read_policy(const char *space, const char *topic) {

@@ -1,8 +1,8 @@
 // Reports of positions, and the description of a replicator's log.
 #include <criterion/criterion.h>
 
-#include "broker/parts/replication/positions/lacks.h"
-#include "broker/parts/replication/positions/report.h"
+#include "broker/features/replication/positions/lacks.h"
+#include "broker/features/replication/positions/report.h"
 
 static const uint8_t golden[] = {
     2,                                                  // version

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/retries/retry_record.h"
+#include "broker/features/queues/retries/retry_record.h"
 
 static const struct retry_state states[] = {
     {{7, 3}, {.due_ms = 1000, .failures = 1, .cause = RETRY_TIMED_OUT}},

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/retries/retry_schedule.h"
+#include "broker/features/queues/retries/retry_schedule.h"
 
 static struct retry_schedule parsed(const char *text) {
     struct retry_schedule schedule = {0};

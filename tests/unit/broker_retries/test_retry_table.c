@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/retries/retry_table.h"
+#include "broker/features/queues/retries/retry_table.h"
 #include "runtime/random.h"
 
 static void wait_until(struct retry_table *table, uint64_t ordinal, uint64_t due_ms) {

@@ -1,7 +1,7 @@
 // The labels of priorities, in memory and in records.
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/priorities/level_record.h"
+#include "broker/features/queues/priorities/level_record.h"
 #include "broker/topic/entry.h"
 #include "tests/lib/batches.h"
 

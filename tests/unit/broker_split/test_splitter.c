@@ -1,7 +1,7 @@
 // The pieces of a batch.
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/split/splitter.h"
+#include "broker/features/queues/split/splitter.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/messages.h"
 #include "runtime/mem.h"

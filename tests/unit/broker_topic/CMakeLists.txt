@@ -15,7 +15,7 @@ gem_unit_test(broker_topic
         test_sequences.c test_source_positions.c
         test_stats.c
         test_trend_series.c
-    DEPENDS gem_test_lib gem_broker_parts gem_broker_topic gem_proto gem_runtime)
+    DEPENDS gem_test_lib gem_broker_features gem_broker_topic gem_proto gem_runtime)
 if(TARGET unit_broker_topic)
     foreach(name meta_record_read meta_record_follow meta_record_list meta_records_unwatch
             topic_policies_get managed_ledger_open)

@@ -125,7 +125,7 @@ static struct broker_name name_of_topic(void) {
 }
 
 static void topic_ask(struct rt_task *task) {
-    static const struct broker_part_kind *const parts[] = {NULL};
+    static const struct broker_feature_kind *const features[] = {NULL};
     struct broker_name name = name_of_topic();
     (void)task;
     broker_topics_init(&topics, &storage, parts);

@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/parts/dedup/dedup_table.h"
+#include "broker/features/dedup/dedup_table.h"
 #include "runtime/codec.h"
 
 static struct broker_sequence_ids one(int64_t first, int64_t last) {

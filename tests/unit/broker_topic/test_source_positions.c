@@ -1,7 +1,7 @@
 // Which entries of another cluster are copies, when either cluster was restored or installed anew.
 #include <criterion/criterion.h>
 
-#include "broker/parts/dedup/dedup_table.h"
+#include "broker/features/dedup/dedup_table.h"
 
 #define NAME RT_BYTES_LITERAL("pulsar.repl.east-->west")
 

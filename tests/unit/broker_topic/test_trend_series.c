@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/trends/series.h"
+#include "broker/features/trends/series.h"
 
 static void add(struct trend_table *table, const char *name, double rate) {
     trend_table_add(table, rt_bytes_of(name), &(struct trend_sample){{rate}});

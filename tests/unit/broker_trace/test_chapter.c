@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/trace/chapter.h"
+#include "broker/features/queues/trace/chapter.h"
 
 #define AT(ledger, entry) ((struct proto_ml_position){ledger, entry})
 

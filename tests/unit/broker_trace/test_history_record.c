@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/parts/queues/trace/history_record.h"
+#include "broker/features/queues/trace/history_record.h"
 
 static struct trace_event event_of(enum trace_event_kind kind, int64_t entry, const char *client) {
     return (struct trace_event){

@@ -1,8 +1,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/parts/queues/trace/key_run.h"
-#include "broker/parts/queues/trace/message_keys.h"
+#include "broker/features/queues/trace/key_run.h"
+#include "broker/features/queues/trace/message_keys.h"
 
 static void property_write(struct rt_buf *metadata, const char *name, const char *value) {
     struct rt_buf pair = {0};

@@ -62,11 +62,12 @@ Test(client_replicated_entry, markers_of_replicated_subscriptions_are_recognised
     rt_buf_fini(&marker);
 }
 
-static struct rt_buf entry_of(const struct proto_pulsar_metadata *metadata, bool has_broker_part) {
+static struct rt_buf entry_of(const struct proto_pulsar_metadata *metadata,
+                              bool has_broker_feature) {
     const struct proto_pulsar_broker_metadata broker = {.index = 5, .has_index = true};
     struct rt_buf entry = {0};
     struct rt_writer w = rt_writer_into(&entry);
-    if (has_broker_part) test_broker_metadata_encode(&broker, &w);
+    if (has_broker_feature) test_broker_metadata_encode(&broker, &w);
     proto_pulsar_entry_encode(metadata, RT_BYTES_LITERAL("payload"), &w);
     rt_write_bytes(&w, RT_BYTES_LITERAL("payload"));
     return entry;

@@ -80,7 +80,7 @@ static void on_published(void *context, const struct service_receipt *receipt) {
         batch->packet->throttled_until_ns = self->throttled_until_ns;
     // Checks the acks again: the failure of another producer's entry may have cancelled the minimum
     // that batch_publish() demanded. A batch with a producer id has renewed it
-    // (broker/parts/idempotence).
+    // (broker/features/idempotence).
     if (!receipt->err && !is_duplicate && batch->acks_min > 1 &&
         service_producer_lacks_acks(self->producer, batch->acks_min))
         return batch_end(batch, (struct kafka_outcome){PROTO_KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND,

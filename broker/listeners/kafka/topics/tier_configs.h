@@ -1,5 +1,5 @@
 // Checks of the configs of tiered storage against each other and the cluster. They take effect in
-// broker/parts/offload. Pure.
+// broker/features/offload. Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_TIER_CONFIGS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_TIER_CONFIGS_H
 

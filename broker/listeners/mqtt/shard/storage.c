@@ -2,7 +2,7 @@
 // tenant, so the messages of a namespace's inboxes are held in the quota of its account.
 //
 // The data topics of a full tenant take its shards' messages up to twice the limit
-// (broker/parts/upkeep/tenant_storage.c). The shard admits only publishes that make room.
+// (broker/features/upkeep/tenant_storage.c). The shard admits only publishes that make room.
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum { ROOM_CHECK_MS = 1000 };

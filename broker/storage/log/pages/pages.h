@@ -28,7 +28,7 @@ enum { BROKER_PAGE_LEDGERS = 1024, BROKER_PAGE_LEDGERS_MAX = 8192, BROKER_TABLE_
 // A property of a ledger whose successor was dropped by thinning.
 #define BROKER_BEFORE_GAP_KEY "geminga.beforeGap"
 
-// The Kafka offsets of a page (broker/parts/offsets).
+// The Kafka offsets of a page (broker/features/offsets).
 struct broker_page_offsets {
     bool are_known;    // its rows have segments for all entries, each joined to the one before it
     bool has_counted;  // some messages have no stamp

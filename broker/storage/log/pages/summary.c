@@ -19,7 +19,7 @@ static const struct proto_ml_property *property_find(const struct proto_ml_prope
     return NULL;
 }
 
-// OFFSETS, from the text of segments (broker/parts/offsets/README.md)
+// OFFSETS, from the text of segments (broker/features/offsets/README.md)
 
 enum { ENTRY, END_ENTRY, OFFSET, END_OFFSET, TIMESTAMP_BOUND, IS_COUNTED, SEGMENT_FIELDS };
 

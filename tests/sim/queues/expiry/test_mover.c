@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/queues/shared/mover.h"
+#include "broker/features/queues/shared/mover.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/expiry/users.h"
 

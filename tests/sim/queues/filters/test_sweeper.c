@@ -1,6 +1,6 @@
 // The sweeper and dispatch on the same backlog.
-#include "broker/parts/parts.h"
-#include "broker/parts/queues/shared/sweeper.h"
+#include "broker/features/features.h"
+#include "broker/features/queues/shared/sweeper.h"
 #include "tests/sim/queues/filters/workers.h"
 
 enum { ENTRIES = 500 };
@@ -23,7 +23,7 @@ static bool entry_count(struct queue_sweeper_owner *owner, const struct managed_
 static void watch_start(void *argument) {
     (void)argument;
     watch.owner =
-        (struct queue_sweeper_owner){.kind = &broker_part_filters, .removes = entry_count};
+        (struct queue_sweeper_owner){.kind = &broker_feature_filters, .removes = entry_count};
     watch.sweeper = queue_sweeper_new(watch.subscription, &watch.owner);
 }
 

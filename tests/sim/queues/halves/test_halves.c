@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "broker/names/staging_topics.h"
-#include "broker/parts/queues/halves/halves.h"
+#include "broker/features/queues/halves/halves.h"
 #include "broker/storage/log/managed_internal.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/halves/shop.h"

@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/parts.h"
-#include "broker/parts/queues/retries/retries.h"
-#include "broker/parts/queues/retries/retrying.h"
-#include "broker/parts/queues/shared/stats.h"
+#include "broker/features/features.h"
+#include "broker/features/queues/retries/retries.h"
+#include "broker/features/queues/retries/retrying.h"
+#include "broker/features/queues/shared/stats.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/retries/workers.h"
 
@@ -232,8 +232,9 @@ Test(retries, a_consumer_that_answers_no_single_message_gets_more_after_the_time
 }
 
 static uint64_t stored_records(void) {
-    const struct retrying *state = rt_container_of(
-        broker_note_of(workers_subscription()->notes, &broker_part_retries), struct retrying, note);
+    const struct retrying *state =
+        rt_container_of(broker_note_of(workers_subscription()->notes, &broker_feature_retries),
+                        struct retrying, note);
     const struct broker_ledger_list *spans = broker_side_log_spans(state->store.log);
     return broker_ledger_list_last(spans) - broker_ledger_list_first(spans);
 }

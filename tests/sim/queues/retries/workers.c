@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/queues/shared/stats.h"
+#include "broker/features/queues/shared/stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/entry_properties.h"
 

@@ -1,8 +1,8 @@
 // Scheduled messages on two whole brokers, under faults that are drawn from a seed.
 #include <string.h>
 
-#include "broker/parts/delayed/delaying.h"
-#include "broker/parts/queues/shared/stats.h"
+#include "broker/features/delayed/delaying.h"
+#include "broker/features/queues/shared/stats.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/halves/shop.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/delayed/delaying.h"
+#include "broker/features/delayed/delaying.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/prefetched.h"
 #include "tests/lib/batches.h"
@@ -86,8 +86,9 @@ static void delivery_check(const struct driver_delivery *delivery) {
 }
 
 static bool is_prefetching(void) {
-    const struct broker_part *part = broker_part_of(driver.topic, &broker_part_delayed);
-    return part && rt_container_of(part, const struct broker_delaying, part)->prefetch.is_reading;
+    const struct broker_feature *feature = broker_feature_of(driver.topic, &broker_feature_delayed);
+    return feature &&
+           rt_container_of(feature, const struct broker_delaying, feature)->prefetch.is_reading;
 }
 
 // Returns early during a prefetch if `stops_in_prefetch`.

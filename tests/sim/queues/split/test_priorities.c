@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/queues/priorities/priorities.h"
-#include "broker/parts/queues/shared/stats.h"
+#include "broker/features/queues/priorities/priorities.h"
+#include "broker/features/queues/shared/stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "tests/lib/batches.h"
 #include "tests/lib/seeds.h"

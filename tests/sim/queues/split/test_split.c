@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/queues/split/piece_search.h"
+#include "broker/features/queues/split/piece_search.h"
 #include "broker/storage/log/managed_internal.h"
 #include "broker/topic/entry_properties.h"
 #include "tests/lib/batches.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/http/search/query.h"
-#include "broker/parts/trends/series.h"
+#include "broker/features/trends/series.h"
 #include "tests/sim/system/amqp/probes.h"
 #include "tests/sim/system/mqtt/bugs.h"
 #include "tests/sim/system/together/together.h"

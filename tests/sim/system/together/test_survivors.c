@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/parts/recovery/recovery.h"
+#include "broker/features/recovery/recovery.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/kafka/acts.h"

@@ -1,6 +1,6 @@
 // The console's charts of the last hour. The rates of a topic, added over time and over the
 // brokers, are the number of its messages.
-#include "broker/parts/trends/series.h"
+#include "broker/features/trends/series.h"
 #include "tests/sim/system/together/together.h"
 
 // No run comes near this value, but a counter that has gone backwards exceeds it.

@@ -1,0 +1,32 @@
+// The topics whose snapshots of transactions a compaction keeps. The deletion of a topic removes
+// its snapshots, unless it is interrupted or Apache's broker makes it. So a compaction of a topic
+// with snapshots lists the namespace's topics, and drops the keys of all others. The list is read
+// after the end of the run is fixed, so it has every topic that has written a snapshot and exists.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_FEATURES_COMPACTION_SNAPSHOT_OWNERS_H
+#define GEMINGA_BROKER_FEATURES_COMPACTION_SNAPSHOT_OWNERS_H
+
+#include "broker/topic/topic.h"
+
+// While it is zeroed, every key stays.
+struct broker_snapshot_owners {
+    void (*done)(struct broker_snapshot_owners *owners);
+    const struct broker_topic *topic;  // private from here
+    struct meta_record_op op;
+    struct rt_arena arena;
+    struct rt_bytes folder;
+    struct rt_bytes *names;  // sorted local names; NULL: not known
+    size_t count;
+    bool is_canceled;
+};
+
+// Returns false if the topic has no snapshots. Otherwise `done` follows, also after an error.
+bool broker_snapshot_owners_list(struct broker_snapshot_owners *self,
+                                 const struct broker_topic *topic);
+void broker_snapshot_owners_cancel(struct broker_snapshot_owners *self);  // harmless at any time
+// Whether the key names a topic that is known to be deleted.
+bool broker_snapshot_is_orphan(const struct broker_snapshot_owners *self, struct rt_bytes key);
+void broker_snapshot_owners_fini(struct broker_snapshot_owners *self);
+
+#endif

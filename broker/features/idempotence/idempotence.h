@@ -1,0 +1,16 @@
+// Kafka's idempotent producers as a feature of topics: a batch that comes again is stored once, and
+// no batch overtakes another. README.md says how that outlasts the topic's owner.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_FEATURES_IDEMPOTENCE_IDEMPOTENCE_H
+#define GEMINGA_BROKER_FEATURES_IDEMPOTENCE_IDEMPOTENCE_H
+
+#include "broker/features/idempotence/table.h"
+#include "broker/features/features.h"
+
+// Returns false while the producers are being recovered. `*table` is NULL if the topic never had
+// one.
+bool broker_topic_idempotents(const struct broker_topic *topic,
+                              const struct broker_idempotents **table);
+
+#endif

@@ -1,0 +1,23 @@
+// Cuts a batch: builds a smaller one from some of its messages. An `ack_set` or placeholders cannot
+// hide the others, because clients with default settings never acknowledge such an entry, or show
+// the placeholders to the application. Pure.
+#ifndef GEMINGA_BROKER_FEATURES_QUEUES_FILTERS_CUT_H
+#define GEMINGA_BROKER_FEATURES_QUEUES_FILTERS_CUT_H
+
+#include "broker/topic/messages.h"
+
+// Replaces the contents of `out` by an entry with the messages of the mask `layout`, which has at
+// least one. A large entry is compressed as the batch was. Fails with RT_EPROTO if the metadata
+// cannot be decoded.
+rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *layout,
+                  struct rt_buf *out);
+// Like filter_cut, but the messages of `shown` keep their indexes. The batch has
+// filter_padded_count messages; all other places hold empty fillers, marked as removed by a
+// compaction.
+rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *shown,
+                  struct rt_buf *out);
+// Returns the size of a padded batch: `count` + 1 if possible. The extra filler's bit distinguishes
+// its `ack_set` from that of a cut batch.
+uint32_t filter_padded_count(uint32_t count);
+
+#endif

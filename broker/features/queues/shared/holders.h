@@ -1,0 +1,20 @@
+// The row `holders` protects the subscription that holds a mover's copies in their target. Without
+// it the copies would be trimmed, although their sources are acknowledged.
+//
+// A mover is connected only while its subscription exists: when that is deleted, the mover has to
+// connect again, which creates it. A subscription that holds dead letters is marked by a number in
+// its cursor, because it may have no consumer for months. On a replicated topic it is replicated.
+//
+// Loop: the target's.
+#ifndef GEMINGA_BROKER_FEATURES_QUEUES_SHARED_HOLDERS_H
+#define GEMINGA_BROKER_FEATURES_QUEUES_SHARED_HOLDERS_H
+
+#include "broker/topic/subscription.h"
+
+// Whether the subscription is the one that keeps the dead letters of its topic, if there are any.
+bool queue_holds_letters(const struct broker_subscription *subscription);
+// Whether the durable subscription holds dead letters, or a mover may add a copy at any time. Then
+// it must not be deleted as unused.
+bool queue_holder_is_needed(const struct broker_subscription *subscription);
+
+#endif

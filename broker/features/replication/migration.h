@@ -1,0 +1,29 @@
+// Migration of this cluster, or of some namespaces, to another cluster (PIP-188;
+// `clusters update-cluster-migration`, `namespaces update-migration-state`): clients go there when
+// they have consumed what is here. See docs/protocols/pulsar-geo-replication.md, 10.
+//
+// Topics are terminated, so producers can publish nothing more here. They are sent to the other
+// cluster when replicators have no backlog. Each consumer follows when its subscription has none.
+// System topics and non-persistent topics stay as they are.
+//
+// Terminating a topic cannot be undone. So it needs a member of the record that only the commands
+// of this broker write: `terminatesTopics` of the cluster, or `migratedFrom` of the namespace,
+// which names clusters, since several may share the record. Earlier releases stored `migrated`
+// without any effect, and Pulsar's brokers may have left it in the namespace.
+//
+// Loop: the topics'.
+#ifndef GEMINGA_BROKER_FEATURES_REPLICATION_MIGRATION_H
+#define GEMINGA_BROKER_FEATURES_REPLICATION_MIGRATION_H
+
+#include "broker/topic/topic.h"
+
+struct broker_migration {
+    struct rt_bytes url, url_tls;  // of the other cluster's brokers; empty: none
+    // False until the topic is terminated and replicators have no backlog. Also false, without a
+    // URL, while the policies of this cluster are being read.
+    bool is_replicated;
+};
+// Returns false unless the topic's clients are to migrate. `target` is valid in this turn.
+bool broker_migration_of(const struct broker_topic *topic, struct broker_migration *target);
+
+#endif

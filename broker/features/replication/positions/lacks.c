@@ -1,0 +1,182 @@
+// The description of a log is a list of numbers, each followed by a space: ledger and entry of the
+// last offered message, then id, date and entries of the ledgers from that one on.
+#include "broker/features/replication/positions/lacks.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "broker/features/replication/positions/group_state.h"
+#include "broker/features/replication/replication.h"
+#include "broker/storage/log/cursor_numbers.h"
+#include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/mirror.h"
+#include "proto/decimal.h"
+#include "runtime/log.h"
+
+#define UNSENT "geminga.unsent"
+#define HAS_START "geminga.hasStart"  // UNSENT is set, if anything is unsent
+#define LOST "geminga.lost"
+#define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
+#define BIRTH "geminga.birth"
+// Of a subscription, from release 0.4: the last entry that its copy in another cluster never had.
+#define MISSED "geminga.missed"
+
+enum { LEDGERS_MAX = 16 };  // at each end
+
+static const int64_t yes = 1;
+
+// Lists the ledgers from `offered` on, at most LEDGERS_MAX at each end. The other cluster's last
+// message lies near `offered`, or near the end if a crash has set the cursor back over ledgers of
+// copies.
+void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
+                              struct rt_buf *text) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    unsigned count = 0;
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " ", offered.ledger, offered.entry);
+    for (size_t i = 0; i < spans->count; i++) {
+        if (count == LEDGERS_MAX && spans->count - i > LEDGERS_MAX) i = spans->count - LEDGERS_MAX;
+        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
+        if (span->ledger < offered.ledger || !span->entries) continue;
+        rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
+                     managed_ledger_date_of(topic->log, span->ledger), span->entries);
+        count++;
+    }
+}
+
+static bool number_parse(struct rt_bytes *text, int64_t *number) {
+    const uint8_t *end = text->size ? memchr(text->data, ' ', text->size) : NULL;
+    if (!end) return false;
+    struct rt_bytes digits = RT_BYTES(text->data, (size_t)(end - text->data));
+    *text = rt_bytes_skip(*text, digits.size + 1);
+    return proto_decimal_read(digits, number);
+}
+
+bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
+                         uint64_t latest_ms) {
+    struct proto_ml_position offered;
+    int64_t ledger, date_ms, entries;
+    if (!number_parse(&text, &offered.ledger) || !number_parse(&text, &offered.entry) ||
+        broker_position_compare(offered, position) >= 0)
+        return true;
+    while (text.size) {
+        if (!number_parse(&text, &ledger) || !number_parse(&text, &date_ms) ||
+            !number_parse(&text, &entries))
+            return true;
+        if (ledger == position.ledger)
+            return position.entry < entries && (uint64_t)date_ms <= latest_ms;
+    }
+    return false;
+}
+
+static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {
+    const struct proto_ml_position position = replication_cursor_position(cursor->cursor, name);
+    if (position.ledger < 0) return 0;
+    return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
+}
+
+// NOTING
+
+static struct proto_ml_position log_end(const struct broker_topic *topic) {
+    return broker_ledger_list_end(managed_ledger_spans(topic->log));
+}
+
+void replication_lacks_record_start(struct broker_subscription *cursor, uint64_t start) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    managed_cursor_set_number(cursor->cursor, HAS_START, &yes);
+    if (start <= broker_ledger_list_first(spans)) return;
+    replication_cursor_position_set(cursor->cursor, UNSENT, broker_position_of(spans, start));
+    replication_cursor_flush(cursor->cursor);
+}
+
+void replication_lacks_record_cursor(struct broker_subscription *cursor) {
+    int64_t has_start = 0;
+    if (!cursor->cursor || managed_cursor_number(cursor->cursor, HAS_START, &has_start)) return;
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    const struct proto_ml_position sent = {managed_ledger_first_after(cursor->cursor), -1};
+    uint64_t start = broker_subscription_acks(cursor)->done;
+    if (sent.ledger >= 0 && broker_ordinal_upto(spans, sent) < start)
+        start = broker_ordinal_upto(spans, sent);
+    replication_lacks_record_start(cursor, start);
+}
+
+struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&producer->party.metadata));
+    struct proto_pulsar_property pair;
+    while (broker_party_next(&r, &pair)) {
+        if (rt_bytes_equal(pair.key, rt_bytes_of(key))) return pair.value;
+    }
+    return RT_BYTES(NULL, 0);
+}
+
+struct broker_subscription *replication_cursor_of(const struct broker_producer *producer) {
+    struct broker_subscription *cursor = producer->topic->cursors;
+    for (; cursor; cursor = cursor->hh.next) {
+        const struct rt_bytes name = rt_bytes_of(cursor->name);
+        if (broker_replication_cluster(cursor) && rt_bytes_starts_with(producer->name, name) &&
+            rt_bytes_starts_with(rt_bytes_skip(producer->name, name.size), RT_BYTES_LITERAL("-->")))
+            break;
+    }
+    return cursor;
+}
+
+struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
+                                                          struct proto_ml_position last,
+                                                          uint64_t latest_ms) {
+    const struct broker_topic *topic = producer->topic;
+    struct broker_subscription *cursor = replication_cursor_of(producer);
+    if (!cursor) return NULL;
+    const struct proto_ml_position noted = replication_cursor_position(cursor->cursor, LOST_SOURCE);
+    if (replication_log_has(replication_property_of(producer, REPLICATION_LOG_PROPERTY), last,
+                            latest_ms) ||
+        (noted.ledger == last.ledger && noted.entry == last.entry))
+        return NULL;
+    rt_log_warn("broker",
+                "another cluster lacks messages that it has sent here, as after a restore; they "
+                "stay unacknowledged until they are consumed here topic=%s cluster=%s",
+                topic->full, broker_replication_cluster(cursor));
+    replication_cursor_position_set(cursor->cursor, LOST, log_end(topic));
+    replication_cursor_position_set(cursor->cursor, LOST_SOURCE, last);
+    return cursor;
+}
+
+void replication_lacks_record_creation(struct broker_subscription *subscription) {
+    replication_cursor_position_set(subscription->cursor, BIRTH, log_end(subscription->topic));
+}
+
+// ASKING
+
+// The cursors of all clusters count, since a sender may only have followed another cluster's
+// deletion.
+struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    struct broker_taken gap = {0};
+    if (!broker_mirror_is_of_log_start(subscription)) return gap;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (!at->cursor || !broker_replication_cluster(at)) continue;
+        const struct broker_taken taken = broker_taken_load(at);
+        if (taken.last <= taken.before) continue;
+        if (!gap.last || taken.before < gap.before) gap.before = taken.before;
+        if (taken.last > gap.last) gap.last = taken.last;
+    }
+    return gap;
+}
+
+uint64_t replication_lacks_until(const struct broker_subscription *subscription,
+                                 struct rt_bytes sender, struct rt_bytes origin) {
+    const struct broker_topic *topic = subscription->topic;
+    uint64_t until = 0;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const char *cluster = broker_replication_cluster(at);
+        if (!cluster) continue;
+        bool has_unsent =
+            !rt_bytes_equal(origin, sender) && rt_bytes_equal(sender, rt_bytes_of(cluster));
+        bool has_lost = !origin.size || rt_bytes_equal(origin, rt_bytes_of(cluster));
+        uint64_t unsent = has_unsent ? ordinal_of(at, UNSENT) : 0;
+        uint64_t lost = has_lost ? ordinal_of(at, LOST) : 0;
+        if (unsent > until) until = unsent;
+        if (lost > until) until = lost;
+    }
+    if (until <= ordinal_of(subscription, BIRTH)) until = 0;
+    const uint64_t missed = ordinal_of(subscription, MISSED);
+    return missed > until ? missed : until;
+}

@@ -1,0 +1,78 @@
+// Replicated subscriptions: keeps the position of subscriptions up to date in other clusters, so
+// that consumers can go on there. See docs/protocols/pulsar-geo-replication.md, 9.
+//
+// From time to time this cluster asks all others where their copy of the topic ends. The answers
+// are a snapshot. Its local position is that of the last answer: once a subscription has consumed
+// everything up to it, the others learn that they may acknowledge up to the positions that they had
+// named. With more than one other cluster there are two rounds of answers, because messages between
+// those clusters may be on their way.
+//
+// A position names its ledger with a date. One that the log of a cluster never had, because that
+// cluster was restored or installed anew, acknowledges nothing. A subscription is announced to the
+// others before it has a position, so that it exists there and keeps their messages.
+//
+// No snapshot is made while this cluster has lost messages that another one still has.
+//
+// Snapshots carry only the mark-delete position, and only if replication runs in both directions.
+// Clusters of Geminga 0.4 take it from reports instead of updates, with much more (positions/).
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_FEATURES_REPLICATION_REPLICATED_SUBSCRIPTIONS_H
+#define GEMINGA_BROKER_FEATURES_REPLICATION_REPLICATED_SUBSCRIPTIONS_H
+
+#include "broker/config/config.h"
+#include "broker/features/replication/markers.h"
+#include "broker/features/replication/replication.h"
+
+struct replicated_subscriptions;
+
+// As broker_subscription_replicate, but only marks its cursor. Returns false if nothing has
+// changed.
+bool replicated_subscription_mark(struct broker_subscription *subscription);
+
+// `config` NULL: Pulsar's defaults.
+struct replicated_subscriptions *replicated_subscriptions_new(struct broker_topic *topic,
+                                                              const struct broker_config *config);
+// To be called regularly. `clusters`: those that have to answer. `is_connected`: all replicators
+// are connected. Returns false if there is nothing to do until something is published.
+bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
+                                   const struct rt_bytes *clusters, size_t count,
+                                   bool is_connected);
+// Called when a replicator has read a marker that came from its cluster.
+void replicated_subscriptions_on_marker(struct replicated_subscriptions *self, const char *cluster,
+                                        const struct managed_entry *entry,
+                                        const struct broker_entry_facts *facts);
+// Makes `clusters` create the subscription if they lack it.
+void replicated_subscriptions_announce(struct replicated_subscriptions *self,
+                                       const struct broker_subscription *subscription,
+                                       const struct rt_bytes *clusters, size_t count);
+// The next tick announces all subscriptions again.
+void replicated_subscriptions_announce_again(struct replicated_subscriptions *self);
+// Makes a new snapshot due, as a publish does.
+void replicated_subscriptions_snapshot_again(struct replicated_subscriptions *self);
+// Discards the snapshot whose replies are coming in.
+void replicated_subscriptions_void_snapshot(struct replicated_subscriptions *self);
+// Called when an entry is being published.
+void replicated_subscriptions_on_publish(struct replicated_subscriptions *self,
+                                         const struct broker_publish *publish,
+                                         struct rt_bytes entry);
+void replicated_subscriptions_free(struct replicated_subscriptions *self);
+
+// FOR REPORTS
+
+void replicated_subscriptions_report(struct replicated_subscriptions *self, struct rt_bytes report);
+// Returns the local ordinal of the last known snapshot up to `done`, or 0, and its positions.
+// They acknowledge the copies of the entries up to `*covered`, which is a little less.
+uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
+                                           uint64_t done, struct replication_marker *marker,
+                                           uint64_t *covered);
+// Searches the log for a snapshot (snapshot_search.h). No search may be under way.
+void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
+                                     uint64_t last);
+bool replicated_subscriptions_is_searching(const struct replicated_subscriptions *self);
+// Returns the ordinal of a position that this cluster has once named; 0 if its log has none such.
+uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *self,
+                                              struct proto_ml_position position,
+                                              uint64_t ledger_ms);
+
+#endif

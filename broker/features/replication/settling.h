@@ -1,0 +1,33 @@
+// Finds out which values of a topic are final between clusters: no other cluster has an older value
+// that it has not sent. A compaction keeps each tombstone until then.
+//
+// Each cluster is asked, through its admin API, where the topic ends there, and whether its
+// replicator to this cluster has come that far. Brokers of every kind can answer that.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_FEATURES_REPLICATION_SETTLING_H
+#define GEMINGA_BROKER_FEATURES_REPLICATION_SETTLING_H
+
+#include "broker/topic/topic.h"
+
+// For each entry up to `sent` whose version is not later than `time_us`, all older values lie in
+// the log up to the ordinal `arrived`. In a zeroed struct this holds for no entry.
+struct replication_settled {
+    struct proto_ml_position sent;
+    uint64_t time_us, arrived;
+};
+
+struct replication_settling;
+// `settled` is NULL if a cluster has a backlog or does not answer.
+typedef void replication_settled_fn(struct broker_topic *topic,
+                                    const struct replication_settled *settled);
+
+// `done` runs once, in a later turn and within a few seconds. Returns NULL, and nothing follows, if
+// the topic has no partners, or one of them cannot be asked now.
+struct replication_settling *replication_settling_start(struct broker_topic *topic,
+                                                        replication_settled_fn *done);
+void replication_settling_cancel(struct replication_settling *self);  // `done` follows soon
+
+bool replication_has_peers(const struct broker_topic *topic);
+
+#endif

@@ -1,0 +1,48 @@
+// Transactions that stay open on a topic or subscription. Nothing would end one that its
+// coordinator does not know: a message came after its end, or its id was made up. So the
+// coordinator is asked, at growing intervals, and such a transaction is aborted
+// (broker/coordinators/transactions/remote.h).
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_FEATURES_TRANSACTIONS_INQUIRY_H
+#define GEMINGA_BROKER_FEATURES_TRANSACTIONS_INQUIRY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct broker_topic;
+struct broker_topics;
+struct broker_txn_id;
+struct rt_timer;
+
+// Coordinators are asked about at most this many of the oldest transactions of a topic or
+// subscription.
+enum { BROKER_TXN_INQUIRIES_MAX = 256 };
+
+// Times on the loop's clock.
+struct broker_txn_age {
+    uint64_t since_ns;  // it was first seen here since the topic was loaded; 0: not yet
+    uint64_t asked_ns;  // 0: never
+};
+
+// Asks the coordinator once, and aborts the transaction here if it is unknown. As a result the
+// request to abort it arrives, or broker_txn_confirm_open is called, or nothing happens. If
+// `subscription` is NULL, it is about the topic.
+typedef void broker_txn_inquirer_fn(struct broker_topics *topics, const char *topic,
+                                    const char *subscription, const struct broker_txn_id *id);
+void broker_txn_inquirer_start(struct broker_topics *topics, broker_txn_inquirer_fn *ask);
+
+// Arms the timer of the next check of open transactions, unless it is armed or no coordinator can
+// be asked.
+void broker_txn_inquiry_arm(const struct broker_topic *topic, struct rt_timer *timer);
+// Called when the coordinator has confirmed that a transaction is open on the topic with this name.
+void broker_txn_confirm_open(struct broker_topics *topics, const char *name,
+                             const struct broker_txn_id *id);
+// Asks about the transaction at once. Returns false if no coordinator can be asked.
+bool broker_txn_inquiry_send(const struct broker_topic *topic, const char *subscription,
+                             const struct broker_txn_id *id);
+// Asks about the transaction if that is due.
+void broker_txn_inquire_if_due(const struct broker_topic *topic, const char *subscription,
+                               const struct broker_txn_id *id, struct broker_txn_age *age);
+
+#endif

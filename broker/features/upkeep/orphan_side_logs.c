@@ -1,0 +1,119 @@
+// The sweep over the records of side logs, FOLDER/TOPIC:ID, and over the folders of namespaces.
+#include <string.h>
+
+#include "broker/features/upkeep/orphans.h"
+#include "runtime/digest/siphash.h"
+#include "runtime/log.h"
+
+#define SIDE_LOGS_ROOT "/side-logs"
+
+enum { NAMESPACE_DEPTH = 2 };
+
+static void record_next(struct broker_orphans *self);
+
+static struct broker_orphans *orphans_of(struct meta_record_op *op) {
+    return rt_container_of(op, struct broker_orphans, record);
+}
+
+static int64_t path_hash(const struct broker_orphan_side_logs *sweep) {
+    return (int64_t)rt_siphash(0, 0, rt_bytes_of(sweep->path));
+}
+
+// Returns the colon in front of the id, or NULL for a folder.
+static const char *id_find(const struct broker_orphan_side_logs *sweep) {
+    return sweep->depth > NAMESPACE_DEPTH ? strchr(strrchr(sweep->path, '/'), ':') : NULL;
+}
+
+// THE EVIDENCE
+
+static void on_deleted(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    if (!err) rt_log_info("orphans", "deleted an orphaned record record=%s", self->side_logs.path);
+    record_next(self);
+}
+
+// Returns whether a property of the topic names the log's id, and true if it cannot tell.
+static bool topic_uses_side_log(struct broker_orphans *self, const char *id) {
+    struct broker_log_record record;
+    if (strchr(id, '%') || broker_record_decode(self->record.data, &self->arena, &record))
+        return true;
+    for (size_t i = 0; i < record.info.property_count; i++) {
+        if (rt_bytes_equal(record.info.properties[i].value, rt_bytes_of(id))) return true;
+    }
+    return false;
+}
+
+static void on_owner_read(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    struct broker_orphan_side_logs *sweep = &self->side_logs;
+    const char *colon = id_find(sweep);
+    if (self->closed ||
+        (err ? err != RT_ENOTFOUND : !colon || topic_uses_side_log(self, colon + 1)))
+        return record_next(self);
+    if (!broker_suspects_add(&sweep->suspects, path_hash(sweep))) return record_next(self);
+    meta_record_delete(self->context->records, op, rt_bytes_of(sweep->path), -1, on_deleted);
+}
+
+// Reads the record of the log's topic, or the folder of the namespace's topics.
+static void owner_read(struct broker_orphans *self) {
+    const struct broker_orphan_side_logs *sweep = &self->side_logs;
+    const char *space = sweep->path + strlen(SIDE_LOGS_ROOT), *topic = strrchr(space, '/');
+    const char *colon = id_find(sweep);
+    const char *path =
+        colon ? rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "%.*s/persistent%.*s",
+                               (int)(topic - space), space, (int)(colon - topic), topic)
+              : rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "%s", space);
+    (broker_suspects_have(&sweep->suspects, path_hash(sweep))
+         ? meta_record_follow
+         : meta_record_read)(self->context->records, &self->record, rt_bytes_of(path), &self->arena,
+                             NULL, on_owner_read);
+}
+
+// THE WALK
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    struct broker_orphan_side_logs *sweep = &self->side_logs;
+    struct broker_orphan_folder *folder = &sweep->folders[sweep->depth];
+    if (!err && op->name_count) {
+        folder->path = rt_arena_text(&folder->arena, rt_bytes_of(sweep->path));
+        folder->left = (struct broker_orphan_names){op->names, op->name_count};
+        sweep->depth++;
+        return record_next(self);
+    }
+    rt_arena_fini(&folder->arena);
+    if (err || self->closed || sweep->depth < NAMESPACE_DEPTH) return record_next(self);
+    owner_read(self);
+}
+
+static void folder_list(struct broker_orphans *self) {
+    struct broker_orphan_side_logs *sweep = &self->side_logs;
+    sweep->folders[sweep->depth] = (struct broker_orphan_folder){0};
+    meta_record_list(self->context->records, &self->record, rt_bytes_of(sweep->path),
+                     &sweep->folders[sweep->depth].arena, NULL, on_listed);
+}
+
+static void record_next(struct broker_orphans *self) {
+    struct broker_orphan_side_logs *sweep = &self->side_logs;
+    while (sweep->depth) {
+        struct broker_orphan_folder *folder = &sweep->folders[sweep->depth - 1];
+        if (self->closed || !folder->left.count) {
+            rt_arena_fini(&folder->arena);
+            sweep->depth--;
+            continue;
+        }
+        rt_arena_clear(&self->arena);
+        sweep->path =
+            broker_orphan_path_pop(&self->arena, rt_bytes_of(folder->path), &folder->left);
+        if (id_find(sweep)) return owner_read(self);
+        if (sweep->depth < BROKER_ORPHANS_DEPTH) return folder_list(self);
+    }
+    broker_suspects_end_sweep(&sweep->suspects);
+    self->swept(self);
+}
+
+void broker_orphan_side_logs_sweep(struct broker_orphans *self) {
+    self->side_logs.path = SIDE_LOGS_ROOT;
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    folder_list(self);
+}
