@@ -53,12 +53,12 @@ ORDER = {
     "broker/http": ("call", "topics", "trace", "search", "functions", "namespaces", "stats", "transactions",
                     "cluster", "region", "deleted", "metrics", "console", "."),
     "broker": ("names", "records", "types", "forms", "storage", "config", "auth", "cluster", "catalog", "topic",
-               "balancer", "parts", "coordinators", "service", "backup", "standby", "health", "listeners", "http",
+               "balancer", "features", "coordinators", "service", "backup", "standby", "health", "listeners", "http",
                "node", "proxy", "mqtt_front"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
 APART = {
-    "broker/features": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
+    "broker/features": ("features.h", "features.c", "replication/replication.h", "replication/remote.h",
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
                      "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h",
                      "dedup/move_mark.h", "replication/settling.h", "replication/policy.h",

@@ -190,7 +190,7 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
 }
 
 // The index has to be stored before the last entry is trimmed.
-// NOLINTNEXTLINE(readability-non-const-parameter): the table of parts gives the type
+// NOLINTNEXTLINE(readability-non-const-parameter): the table of features gives the type
 static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     struct broker_entry_metadata *self = metadata_of(feature);
     if (!feature->topic->settings.adds_indexes || self->saved == self->index) return true;

@@ -305,7 +305,8 @@ static bool jumps_the_queue(const struct broker_admission *self,
     return !rt_list_is_empty(&self->queued) && !goes_on && !producer->is_replicator;
 }
 
-// Whether all parts of the topic are ready for this producer. If not, broker_topic_admit follows.
+// Whether all features of the topic are ready for this producer. If not,
+// broker_topic_admit follows.
 static bool is_admitted(const struct broker_topic *topic, const struct broker_producer *producer) {
     for (struct broker_feature *feature = topic->features; feature; feature = feature->next) {
         if (feature->kind->is_producer_ready &&

@@ -1,12 +1,13 @@
 // The hooks by which features, such as deduplication, plug into a topic. A feature is a `struct
 // broker_feature_kind` in the table of broker/features/features.h; the core (topics, producers,
-// subscriptions, dispatch) does not know it by name. The state of a feature on one topic is called
-// a PART. docs/writing-a-module.md, section 13, has an example.
+// subscriptions, dispatch) does not know it by name. docs/writing-a-module.md, section 13, has an
+// example.
 //
 // Hooks run on the topic's event loop, feature by feature in the order of the table. Each hook may
-// be NULL, but a feature that adds a part needs `destroy`, and one that adds a broker_common needs
-// `on_loop_stop`. A hook with a `part` parameter, and `is_chunk_needed`, runs only for topics that
-// have the part. The other hooks run for every topic, and may add the part (broker_feature_add).
+// be NULL, but a feature that adds its state to a topic (broker_feature_add) needs `destroy`, and
+// one that adds a broker_common needs `on_loop_stop`. A hook with a `feature` parameter, and
+// `is_chunk_needed`, runs only for topics that have this state. The other hooks run for every
+// topic, and may add it.
 //
 // An ENTRY is what the log stores: one message, a batch, or a chunk. Its ORDINAL is its sequence
 // number in the topic, from 1 on (broker/storage/log/ledger_list.h).
@@ -39,7 +40,7 @@ struct broker_blocked_reason;
 struct broker_feature {
     const struct broker_feature_kind *kind;
     struct broker_topic *topic;
-    struct broker_feature *next;  // the topic's next part, in the order of the table
+    struct broker_feature *next;  // the topic's next feature, in the order of the table
     // Byte offsets of the feature's memory within broker_publish.notes and broker_producer.notes.
     uint16_t publish_note, producer_note;
 };
@@ -149,8 +150,8 @@ struct broker_feature_kind {
 
     // 4. AN ENTRY IS PUBLISHED
 
-    // A message of a transaction is about to be published. The feature may add its part, so that
-    // `check_publish` runs for this message.
+    // A message of a transaction is about to be published. The feature may add its state, so
+    // that `check_publish` runs for this message.
     void (*before_txn_publish)(struct broker_topic *topic);
     // Decides whether the entry is stored. publish->facts has its decoded metadata.
     enum broker_publish_decision (*check_publish)(struct broker_feature *feature,
@@ -313,7 +314,7 @@ void broker_topic_converted(struct broker_topic *topic);
 // Adds the state of a feature to a topic. The feature has allocated it; `destroy` frees it.
 void broker_feature_add(struct broker_topic *topic, struct broker_feature *feature,
                         const struct broker_feature_kind *kind);
-// Returns the topic's part of this feature, or NULL.
+// Returns this feature's state on the topic, or NULL.
 struct broker_feature *broker_feature_of(const struct broker_topic *topic,
                                          const struct broker_feature_kind *kind);
 // Adds the state of a feature that all topics of a loop share. The feature has allocated it, and

@@ -28,7 +28,7 @@
 #include "broker/types/messaging.h"
 #include "broker/types/refusal.h"
 
-// Bytes for the notes of all parts (broker/topic/feature.h).
+// Bytes for the notes of all features (broker/topic/feature.h).
 enum { BROKER_PRODUCER_NOTES = 16, BROKER_PUBLISH_NOTES = 96 };
 enum { BROKER_ENTRY_HEADROOM = 64 };  // bytes of the largest broker entry metadata
 

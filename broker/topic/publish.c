@@ -92,7 +92,7 @@ static bool is_encrypted(struct rt_bytes entry) {
     return false;
 }
 
-// Tells the parts in front of `end` that the entry, which they let go on, is not stored.
+// Tells the features in front of `end` that the entry, which they let go on, is not stored.
 static void features_undo(struct broker_publish *publish, const struct broker_feature *end) {
     for (struct broker_feature *feature = publish->topic->features; feature != end;
          feature = feature->next) {
@@ -101,7 +101,7 @@ static void features_undo(struct broker_publish *publish, const struct broker_fe
     }
 }
 
-// Asks the parts of the topic whether the entry is to be stored.
+// Asks the features of the topic whether the entry is to be stored.
 static enum broker_publish_decision features_decide(struct broker_publish *publish,
                                                     struct rt_bytes entry) {
     for (struct broker_feature *feature = publish->topic->features; feature;
@@ -186,7 +186,7 @@ static struct rt_slice label_prepend(struct rt_loop *loop, struct rt_bytes label
     return (struct rt_slice){slab, slab->data, size};
 }
 
-// Appends the entry, with what the parts of the topic add to it.
+// Appends the entry, with what the features of the topic add to it.
 static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     struct broker_topic *topic = publish->topic;
     uint8_t memory[BROKER_ENTRY_HEADROOM];
@@ -237,7 +237,7 @@ static void hold_back(struct broker_publish *publish, struct rt_slice entry) {
 
 static void pieces_submit(struct broker_publish *whole, struct broker_pieces *pieces);
 
-// Stores the entry if all parts agree.
+// Stores the entry if all features agree.
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
     publish->facts = facts;
@@ -355,7 +355,7 @@ static bool exceeds_queue(const struct broker_topic *topic,
 // Returns NULL if the entry fits.
 static const char *size_refusal(const struct broker_producer *producer,
                                 const struct broker_entry_facts *facts, size_t entry_size) {
-    enum { ALWAYS_FITS = 2048, ADDED_MAX = 512 };  // the least frame has 4 KiB; what the parts add
+    enum { ALWAYS_FITS = 2048, ADDED_MAX = 512 };  // frames have 4 KiB or more; added by features
     const struct broker_topic *topic = producer->topic;
     const struct broker_settings *settings = &topic->settings;
     size_t max =

@@ -151,7 +151,7 @@ struct truncation {
     struct managed_op op;
     struct broker_topic *topic;
     struct broker_ending *ending;
-    struct broker_feature *next;  // the part that is asked next
+    struct broker_feature *next;  // the feature that is asked next
     uint64_t last;             // the last entry to remove
 };
 

@@ -8,7 +8,7 @@
 // A megabyte of compressed batches takes up to 100 ms, and no producer can publish during a turn.
 // So a turn ends after TURN_MESSAGES.
 enum { COUNT_MAX = 1000, BYTES_MAX = 1 << 20, TURN_MESSAGES = 500 };
-// Polled because parts wake only subscriptions when they have decided about an entry.
+// Polled because features wake only subscriptions when they have decided about an entry.
 enum { DECISION_POLL_MS = 20 };
 
 static void read_next(struct broker_compaction_stream *self);

@@ -6,9 +6,9 @@
 // looked up once in a trie of all patterns, and each dependent notes the last entry that may be for
 // it. A dependent that has acknowledged this entry is IDLE: it reads nothing, and acknowledges the
 // later entries in one step. Any other dependent is dispatched entry by entry.
+#include "broker/features/features.h"
 #include "broker/names/internal_clients.h"
 #include "broker/names/mqtt_filters.h"
-#include "broker/features/features.h"
 #include "broker/topic/events.h"
 #include "broker/topic/producer.h"
 #include "broker/topic/topic.h"

@@ -250,9 +250,8 @@ static void taking_begin(void *topic) {
     struct broker_publish publish = {.producer =
                                          &(struct broker_producer){.state = BROKER_PRODUCER_IN},
                                      .facts = &(struct broker_entry_facts){.messages = 1}};
-    struct broker_feature *feature = broker_feature_of(topic, &broker_feature_added_partition);
-    cr_assert_eq(feature->kind->check_publish(feature, &publish, RT_BYTES(NULL, 0)),
-                 BROKER_PUBLISH_WAIT);
+    struct broker_feature *self = broker_feature_of(topic, &broker_feature_added_partition);
+    cr_assert_eq(self->kind->check_publish(self, &publish, RT_BYTES(NULL, 0)), BROKER_PUBLISH_WAIT);
 }
 
 Test(manage, a_recreated_subscription_hides_no_other_from_an_added_partition) {

@@ -1,5 +1,5 @@
 # Subscriptions on a topic whose managed ledger is in memory. The linker redirects calls to storage to stage_faults.c.
-gem_unit_test(broker_dispatch SOURCES test_chunks.c test_churn.c test_damaged.c test_dedup.c test_delayed.c test_failover.c test_figures.c test_limits.c test_lost.c test_many_cursors.c test_memory.c test_migration.c test_parts.c test_policies.c test_publish_rate.c test_rate.c test_remote.c test_replicated_subscriptions.c test_replicated_topic.c test_replicator.c test_restart.c
+gem_unit_test(broker_dispatch SOURCES test_chunks.c test_churn.c test_damaged.c test_dedup.c test_delayed.c test_failover.c test_figures.c test_limits.c test_lost.c test_many_cursors.c test_memory.c test_migration.c test_features.c test_policies.c test_publish_rate.c test_rate.c test_remote.c test_replicated_subscriptions.c test_replicated_topic.c test_replicator.c test_restart.c
     test_search.c test_sparse.c test_stamping.c test_takers.c test_ack_replay.c test_pending_acks.c test_transaction_buffer.c test_transactions.c test_txn_snapshots.c test_upkeep.c test_why.c stage.c stage_faults.c
     DEPENDS gem_test_lib gem_broker_features gem_broker_topic gem_proto gem_runtime)
 if(TARGET unit_broker_dispatch)

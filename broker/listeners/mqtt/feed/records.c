@@ -1,4 +1,4 @@
-// Writes the feed's records. feature.c applies them.
+// Writes the feed's records. part.c applies them.
 #include "broker/listeners/mqtt/feed/state.h"
 
 // The index is stored plus one, so that the usual value UINT32_MAX takes one byte.

@@ -399,7 +399,7 @@ void mqtt_space_unserve(struct mqtt_served_space *served);  // it has no attachm
 void mqtt_attachments_start(struct mqtt_engine *engine);
 void mqtt_attachments_close(struct mqtt_engine *engine);
 
-// feature.c
+// part.c
 extern const struct mqtt_part_kind mqtt_sessions_part;
 
 #endif
