@@ -50,7 +50,7 @@ struct mqtt_engine {
     struct mqtt_overflow overflows[MQTT_OVERFLOWS_MAX];  // the latest, for operators
     unsigned next_overflow;
 
-    struct rt_list access_caches;  // of migration.c
+    struct rt_list standby_states;  // of migration.c
     struct broker_gap_source gaps;
 };
 

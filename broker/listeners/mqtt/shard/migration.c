@@ -12,7 +12,7 @@
 
 enum duty { DUTY_NONE, DUTY_LEADS, DUTY_FOLLOWS };
 
-struct access_cache {
+struct standby_state {
     struct rt_list link;
     struct mqtt_engine *engine;  // NULL: the shard has closed, and the deletion is under way
     struct mqtt_space *space;
@@ -22,14 +22,14 @@ struct access_cache {
     struct rt_timer retry;
 };
 
-static struct access_cache *standby_state_at(struct rt_list *node) {
-    return rt_container_of(node, struct access_cache, link);
+static struct standby_state *standby_state_at(struct rt_list *node) {
+    return rt_container_of(node, struct standby_state, link);
 }
 
 // THE TOPIC
 
 static void on_deleted(struct broker_manage_request *request) {
-    struct access_cache *self = rt_container_of(request, struct access_cache, deletion);
+    struct standby_state *self = rt_container_of(request, struct standby_state, deletion);
     const enum broker_manage_error error = request->result.error;
     const bool remains = self->engine && error && error != BROKER_MANAGE_NOT_FOUND;
     if (remains && rt_log_allows(&self->engine->log_limit, MQTT_LISTENER))
@@ -45,7 +45,7 @@ static void on_deleted(struct broker_manage_request *request) {
 }
 
 static void topic_delete(struct rt_timer *timer) {
-    struct access_cache *self = rt_container_of(timer, struct access_cache, retry);
+    struct standby_state *self = rt_container_of(timer, struct standby_state, retry);
     struct broker_principal principal;
     struct rt_buf name = {0};
     rt_buf_print(&name, "persistent://%.*s/" BROKER_SESSIONS_TOPIC, (int)self->space->name.size,
@@ -65,15 +65,15 @@ static void topic_delete(struct rt_timer *timer) {
 
 // THE RECORD
 
-static struct access_cache *standby_state_of(struct mqtt_engine *engine, struct mqtt_space *space) {
-    rt_list_each (node, &engine->access_caches) {
+static struct standby_state *standby_state_of(struct mqtt_engine *engine, struct mqtt_space *space) {
+    rt_list_each (node, &engine->standby_states) {
         if (standby_state_at(node)->space == space) return standby_state_at(node);
     }
-    struct access_cache *self = RT_NEW(struct access_cache);
+    struct standby_state *self = RT_NEW(struct standby_state);
     self->engine = engine;
     self->space = space;
     rt_timer_init(&self->retry, engine->shard->loop, topic_delete, "mqtt.migration");
-    rt_list_push_back(&engine->access_caches, &self->link);
+    rt_list_push_back(&engine->standby_states, &self->link);
     return self;
 }
 
@@ -85,7 +85,7 @@ rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body) {
     const bool has_handed_over = rt_read_varint(&r) != 0;
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(name) || duty > DUTY_FOLLOWS)
         return RT_ECORRUPT;
-    struct access_cache *self =
+    struct standby_state *self =
         standby_state_of(engine, mqtt_sessions_ensure_space(&engine->sessions, name));
     self->duty = (enum duty)duty;
     self->has_handed_over = has_handed_over;
@@ -94,7 +94,7 @@ rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body) {
 
 // The record has all nine fields, since the shard may return to a broker of release 0.4 during the
 // upgrade.
-static void empty_standby_state_write(const struct access_cache *self, struct rt_writer *w) {
+static void empty_standby_state_write(const struct standby_state *self, struct rt_writer *w) {
     static const uint8_t fields[9];
     broker_sized_write(w, self->space->name);
     rt_write_bytes(w, RT_BYTES(fields, sizeof(fields)));
@@ -102,7 +102,7 @@ static void empty_standby_state_write(const struct access_cache *self, struct rt
 }
 
 void mqtt_migration_write_images(struct mqtt_engine *engine) {
-    rt_list_each (node, &engine->access_caches)
+    rt_list_each (node, &engine->standby_states)
         empty_standby_state_write(
             standby_state_at(node),
             mqtt_image_begin(engine->shard, MQTT_PART_SESSIONS, MQTT_STANDBY_STATE_RECORD));
@@ -113,7 +113,7 @@ void mqtt_migration_write_images(struct mqtt_engine *engine) {
 // A copied session loses its will, which the original publishes. The other cluster may have got the
 // PUBREL for a received id, and may have served the device with any packet id unless this cluster
 // was leading.
-static void session_migrate(const struct access_cache *self, struct mqtt_session *session) {
+static void session_migrate(const struct standby_state *self, struct mqtt_session *session) {
     struct mqtt_sessions *sessions = &self->engine->sessions;
     if (self->duty == DUTY_FOLLOWS && session->will) mqtt_record_clear_will(sessions, session);
     if (self->duty == DUTY_FOLLOWS || self->has_handed_over)
@@ -122,7 +122,7 @@ static void session_migrate(const struct access_cache *self, struct mqtt_session
         mqtt_record_remove_all_ids(sessions, session);
 }
 
-static void namespace_migrate(struct access_cache *self) {
+static void namespace_migrate(struct standby_state *self) {
     const struct mqtt_sessions *sessions = &self->engine->sessions;
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
@@ -133,16 +133,16 @@ static void namespace_migrate(struct access_cache *self) {
 }
 
 void mqtt_migration_start(struct mqtt_engine *engine) {
-    rt_list_each (node, &engine->access_caches) {
-        struct access_cache *self = standby_state_at(node);
+    rt_list_each (node, &engine->standby_states) {
+        struct standby_state *self = standby_state_at(node);
         if (self->duty) namespace_migrate(self);
         rt_timer_after(&self->retry, 0);
     }
 }
 
 void mqtt_migration_close(struct mqtt_engine *engine) {
-    for (struct rt_list *node; (node = rt_list_pop_front(&engine->access_caches));) {
-        struct access_cache *self = standby_state_at(node);
+    for (struct rt_list *node; (node = rt_list_pop_front(&engine->standby_states));) {
+        struct standby_state *self = standby_state_at(node);
         rt_timer_cancel(&self->retry);
         self->engine = NULL;
         if (!self->is_deleting) rt_free(self);

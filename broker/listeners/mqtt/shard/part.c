@@ -52,7 +52,7 @@ static void *part_open(struct mqtt_shard *shard) {
     rt_machine_entropy(rt_loop_machine(shard->loop), &engine->sessions.seed,
                        sizeof(engine->sessions.seed));
     rt_list_init(&engine->storing);
-    rt_list_init(&engine->access_caches);
+    rt_list_init(&engine->standby_states);
     return engine;
 }
 
