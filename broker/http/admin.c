@@ -263,6 +263,7 @@ static void routes_fill(struct broker_admin *admin) {
 
 static void admin_free(struct broker_admin *admin) {
     rt_arena_fini(&admin->arena);
+    rt_free(admin->deleted);
     rt_free(admin->routes);
     rt_free(admin->sources);
     rt_free(admin->host);

@@ -198,36 +198,35 @@ static void failure_explain(const struct admin_session *session, rt_err err) {
 }
 
 // A broker answers a request about a topic of another broker with a redirect to that one.
-bool admin_ask(struct admin_session *session, const char *method, const char *path,
-               struct rt_bytes body) {
+static struct rt_http_client_request request_of(const struct admin_session *session,
+                                                const char *method, const char *path,
+                                                struct rt_arena *arena) {
+    const bool is_whole = path[0] == '/';  // a path outside of the admin API
+    return (struct rt_http_client_request){
+        .method = method,
+        .url = (const char *)session->url.data,
+        .first_host = session->first_host,
+        .target = is_whole ? path : rt_arena_print(arena, "%s/%s", session->root, path),
+        .headers = (const char *)session->headers.data,
+        .tls = &session->tls,
+        .silence_ms = session->access->timeout_s * 1000,
+        .follows_redirects = true};
+}
+
+// Makes the exchange's response the session's last one. NULL: the request was not sent.
+static bool answer_adopt(struct admin_session *session, const struct http_exchange *exchange) {
     struct http_answer *answer = &session->answer;
-    struct rt_buf target = {0};
-    bool is_whole = path[0] == '/';  // a path outside of the admin API
-    if (!headers_build(session)) {
-        session->status = 0;
-        session->body = "";
-        session->body_size = 0;
-        return false;
-    }
-    rt_buf_print(&target, "%s%s%s%c", is_whole ? "" : session->root, is_whole ? "" : "/", path, 0);
-    const struct rt_http_client_request request = {.method = method,
-                                                   .url = (const char *)session->url.data,
-                                                   .first_host = session->first_host,
-                                                   .target = (const char *)target.data,
-                                                   .headers = (const char *)session->headers.data,
-                                                   .body = body,
-                                                   .tls = &session->tls,
-                                                   .silence_ms = session->access->timeout_s * 1000,
-                                                   .follows_redirects = true};
-    struct rt_http_response previous = answer->response;  // `body` may point into it
-    rt_err err = http_ask(session->machine, &request, answer);
-    rt_http_response_fini(&previous);
-    rt_buf_fini(&target);
+    session->status = 0;
+    session->body = "";
+    session->body_size = 0;
+    if (!exchange) return false;
+    rt_http_response_fini(&answer->response);
+    *answer = exchange->answer;
     session->status = answer->response.status;
-    session->body = err ? "" : rt_http_response_text(&answer->response);
+    session->body = exchange->err ? "" : rt_http_response_text(&answer->response);
     session->body_size = answer->response.body.size;
-    if (err)
-        failure_explain(session, err);
+    if (exchange->err)
+        failure_explain(session, exchange->err);
     else
         host_remember(session);
     if (answer->redirect_problem) {
@@ -235,7 +234,35 @@ bool admin_ask(struct admin_session *session, const char *method, const char *pa
         pulsar_complain(session->command, "the redirect to %.*s is not followed: %s", (int)url.size,
                         (const char *)url.data, answer->redirect_problem);
     }
-    return !err && !answer->redirect_problem;
+    return !exchange->err && !answer->redirect_problem;
+}
+
+bool admin_ask(struct admin_session *session, const char *method, const char *path,
+               struct rt_bytes body) {
+    if (!headers_build(session)) return answer_adopt(session, NULL);
+    struct rt_arena arena = {0};
+    struct http_exchange exchange = {.request = request_of(session, method, path, &arena)};
+    exchange.request.body = body;
+    http_ask_all(session->machine, &exchange, 1);
+    rt_arena_fini(&arena);
+    return answer_adopt(session, &exchange);
+}
+
+void admin_ask_each(struct admin_session *session, const char *method, const char *const *paths,
+                    size_t count, admin_take_fn *take, void *owner) {
+    enum { WINDOW = 32 };
+    for (size_t first = 0; first < count; first += WINDOW) {
+        const size_t size = count - first < WINDOW ? count - first : WINDOW;
+        struct rt_arena arena = {0};
+        struct http_exchange *exchanges = rt_arena_zero(&arena, size, sizeof(*exchanges));
+        const bool is_sent = headers_build(session);
+        for (size_t i = 0; i < size; i++)
+            exchanges[i].request = request_of(session, method, paths[first + i], &arena);
+        if (is_sent) http_ask_all(session->machine, exchanges, size);
+        for (size_t i = 0; i < size; i++)
+            take(owner, first + i, answer_adopt(session, is_sent ? &exchanges[i] : NULL));
+        rt_arena_fini(&arena);
+    }
 }
 
 json_t *admin_get(struct admin_session *session, const char *path, bool complains) {

@@ -15,6 +15,7 @@ struct run {
     const struct deleted_request *request;
     struct rt_arena arena;
     json_t *chosen;  // rows of the admin API
+    json_t *counts;  // of the chosen rows, by their ids and by their topics
 };
 
 static void line_print(FILE *out, const char *text) {
@@ -76,12 +77,17 @@ static const char *route_of(struct run *self, const char *full) {
                           users_encode(&self->arena, rt_arena_text(&self->arena, name.space)));
 }
 
-static size_t count_of(const json_t *rows, const json_t *row, const char *key) {
-    size_t count = 0;
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        if (json_equal(json_object_get(json_array_get(rows, i), key), json_object_get(row, key)))
-            count++;
-    return count;
+// Returns the number of chosen rows that have the same "id" or "topic".
+static size_t count_of(const struct run *self, const json_t *row, const char *key) {
+    return (size_t)json_integer_value(json_object_get(self->counts, rt_json_text_of(row, key)));
+}
+
+static void row_choose(struct run *self, json_t *row) {
+    if (count_of(self, row, "id")) return;
+    json_array_append(self->chosen, row);
+    json_object_set_new(self->counts, rt_json_text_of(row, "id"), json_integer(1));
+    json_object_set_new(self->counts, rt_json_text_of(row, "topic"),
+                        json_integer((json_int_t)count_of(self, row, "topic") + 1));
 }
 
 static bool is_namespace(const char *given) {
@@ -105,7 +111,7 @@ static bool name_choose(struct run *self, const char *given) {
             (*id && strcmp(rt_json_text_of(row, "id"), id) != 0))
             continue;
         is_found = true;
-        if (!count_of(self->chosen, row, "id")) json_array_append(self->chosen, row);
+        row_choose(self, row);
     }
     json_decref(rows);
     if (!is_found)
@@ -139,7 +145,7 @@ static bool row_restore_or_purge(struct run *self, const json_t *row) {
     const char *topic = rt_json_text_of(row, "topic"), *route = route_of(self, topic);
     const char *why = route ? NULL : "its name is invalid";
     json_t *answer = NULL;
-    if (!request->purges && count_of(self->chosen, row, "topic") > 1)
+    if (!request->purges && count_of(self, row, "topic") > 1)
         why =
             rt_arena_print(arena, "the name was deleted several times. For that of %s, add --id %s",
                            time_text(self, row, "deletedMs"), rt_json_text_of(row, "id"));
@@ -178,7 +184,7 @@ static int chosen_process(struct run *self) {
         is_done &= name_choose(self, request->names[i]);
     const size_t count = json_array_size(self->chosen);
     if (*request->as && !is_namespace(request->as) && count > 1 &&
-        count_of(self->chosen, json_array_get(self->chosen, 0), "topic") < count) {
+        count_of(self, json_array_get(self->chosen, 0), "topic") < count) {
         pulsar_complain(self->session->command, "for several topics, --as needs a namespace");
         return CLI_USAGE;
     }
@@ -199,6 +205,7 @@ int deleted_topics_run(struct admin_session *session, const struct deleted_reque
         pulsar_complain(session->command, "name a topic or a namespace");
         return CLI_USAGE;
     }
+    self.counts = json_object();
     self.chosen = request->name_count ? json_array() : admin_get(session, "deletedTopics", true);
     if (request->name_count)
         status = chosen_process(&self);
@@ -207,6 +214,7 @@ int deleted_topics_run(struct admin_session *session, const struct deleted_reque
     else
         status = CLI_FAILED;
     json_decref(self.chosen);
+    json_decref(self.counts);
     rt_arena_fini(&self.arena);
     return status;
 }

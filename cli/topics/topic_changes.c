@@ -237,32 +237,49 @@ static int named_choose(struct view *view, json_t *chosen) {
     return CLI_OK;
 }
 
+struct deletions {
+    struct view *view;
+    const json_t *topics;
+    json_t *names;  // of the topics that were deleted
+};
+
+static void deletion_report(void *owner, size_t index, bool is_answered) {
+    struct deletions *self = owner;
+    const struct admin_session *session = &self->view->session;
+    const struct view_flags *flags = &self->view->flags;
+    const char *full = rt_json_text_of(json_array_get(self->topics, index), "topic");
+    if (is_answered && session->status < 300) {
+        json_array_append_new(self->names, json_string(full));
+        if (!flags->is_json)
+            view_report(flags->is_dry ? "would delete" : "deleted", view_topic_short(full));
+        return;
+    }
+    if (is_answered) admin_answer_show(session, flags->is_dry ? "GET" : "DELETE");
+    pulsar_complain(session->command, "the deletion of '%s' %s", view_topic_short(full),
+                    flags->is_dry ? "would fail" : "has failed");
+}
+
 static int chosen_delete(struct view *view, const json_t *topics) {
     const struct view_flags *flags = &view->flags;
-    json_t *names = json_array();
-    int status = CLI_OK;
-    for (size_t i = 0; i < json_array_size(topics); i++) {
+    const size_t count = json_array_size(topics);
+    const char **paths = (const char **)rt_arena_zero(&view->arena, count + 1, sizeof(*paths));
+    struct deletions self = {view, topics, json_array()};
+    for (size_t i = 0; i < count; i++) {
         const json_t *topic = json_array_get(topics, i);
-        const char *full = rt_json_text_of(topic, "topic");
-        const char *path =
-            rt_arena_print(&view->arena, "%s%s?force=%s", view_topic_path(view, full),
-                           flags->is_dry                                           ? "/deletable"
-                           : json_is_true(json_object_get(topic, "isPartitioned")) ? "/partitions"
-                                                                                   : "",
-                           flags->is_forced ? "true" : "false");
-        if (view_change(view, flags->is_dry ? "GET" : "DELETE", path, NULL)) {
-            json_array_append_new(names, json_string(full));
-            if (!flags->is_json)
-                view_report(flags->is_dry ? "would delete" : "deleted", view_topic_short(full));
-            continue;
-        }
-        pulsar_complain(view->session.command, "the deletion of '%s' %s", view_topic_short(full),
-                        flags->is_dry ? "would fail" : "has failed");
-        status = CLI_FAILED;
+        paths[i] = rt_arena_print(
+            &view->arena, "%s%s?force=%s", view_topic_path(view, rt_json_text_of(topic, "topic")),
+            flags->is_dry                                           ? "/deletable"
+            : json_is_true(json_object_get(topic, "isPartitioned")) ? "/partitions"
+                                                                    : "",
+            flags->is_forced ? "true" : "false");
     }
+    admin_ask_each(&view->session, flags->is_dry ? "GET" : "DELETE", paths, count, deletion_report,
+                   &self);
+    const int status = json_array_size(self.names) == count ? CLI_OK : CLI_FAILED;
     if (flags->is_json)
-        view_json_print(view, json_pack("{s:O}", flags->is_dry ? "wouldDelete" : "deleted", names));
-    json_decref(names);
+        view_json_print(view,
+                        json_pack("{s:O}", flags->is_dry ? "wouldDelete" : "deleted", self.names));
+    json_decref(self.names);
     return status;
 }
 

@@ -211,6 +211,9 @@ static void read_answered(struct meta_record_request *request, int32_t zk_err,
     request->owner->made_ms = reply->body.stat.ctime_ms;
     request->made_zxid = reply->body.stat.czxid;
     request->owner->child_count = reply->body.stat.children;
+    // cversion counts creations and deletions; the number of children is their difference.
+    request->owner->children_made =
+        ((uint32_t)reply->body.stat.cversion + (uint32_t)reply->body.stat.children) / 2;
     request->owner->children_zxid = reply->body.stat.pzxid;
     request->owner->changed_ms = reply->body.stat.mtime_ms;
     if (request->owner->arena)

@@ -45,6 +45,7 @@ struct meta_record_op {
     int64_t made_ms;               // read: creation time by the server's clock
     int64_t made_zxid;             // read: change that created the record; no other record has it
     int32_t child_count;           // read, except from a mirror
+    uint32_t children_made;        // likewise: creations of children so far, modulo 2^31
     int64_t children_zxid;         // likewise: the latest creation or deletion of a child
     int64_t changed_ms;            // likewise: time of the latest write by the server's clock
     struct rt_bytes data;          // read

@@ -36,6 +36,7 @@ gem_bench(neighbours SOURCES bench_client.c bench_neighbours.c DEPENDS gem_runti
 gem_bench(lists SOURCES bench_client.c bench_lists.c DEPENDS gem_runtime)
 gem_bench(users SOURCES bench_client.c bench_users.c DEPENDS gem_runtime)
 gem_bench(apply SOURCES bench_apply.c bench_client.c DEPENDS gem_runtime)
+gem_bench(wide SOURCES bench_client.c bench_wide.c DEPENDS gem_runtime)
 gem_bench(restore SOURCES bench_client.c bench_restore.c DEPENDS gem_runtime)
 gem_bench(store SOURCES bench_client.c bench_store.c DEPENDS gem_runtime)
 gem_bench(retention SOURCES bench_client.c bench_retention.c DEPENDS gem_broker_managed gem_proto gem_runtime)

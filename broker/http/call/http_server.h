@@ -51,6 +51,7 @@ struct broker_admin {
     bool has_standby_key;  // so `pair` is NULL only while the process starts or stops
     bool guards_metrics;   // /metrics needs a login
     bool is_loopback;  // the ports listen on a loopback address
+    struct deleted_listing *deleted;  // the last list of deleted topics; NULL: none
 };
 
 // packages.c: prepares the folder of packages, if they are enabled. Blocks.

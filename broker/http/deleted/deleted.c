@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables.h"
+#include "broker/http/call/http_server.h"
 #include "broker/http/call/known_rules.h"
 #include "broker/records/partitions.h"
 #include "broker/topic/deleted/keeping.h"
@@ -172,11 +173,53 @@ static void restore_begin(struct admin_call *call) {
 
 // STARTING: the tenant, the namespace, and the names that the path selects
 
-static void on_names(struct admin_call *call, rt_err err) {
-    struct deleted_call *self = deleted_call_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    self->names = broker_kept_names_parse(call->steps.record.names,
-                                          err ? 0 : call->steps.record.name_count, call->arena);
+// The last list of all names. It serves requests for one topic until a record is created, so that
+// restoring a namespace does not list all names for each of its topics. Records that were deleted
+// since the listing are skipped when they are read.
+struct deleted_listing {
+    struct deleted_stamp stamp;
+    size_t count;
+    struct broker_kept_name names[];  // in the order of struct broker_kept_names
+};
+
+static void listing_keep(struct deleted_call *self) {
+    const size_t size = self->names.count * sizeof(*self->names.items);
+    struct deleted_listing *listing = rt_alloc(sizeof(*listing) + size);
+    listing->stamp = self->stamp;
+    listing->count = self->names.count;
+    memcpy(listing->names, self->names.items, size);
+    rt_free(self->call.admin->deleted);
+    self->call.admin->deleted = listing;
+}
+
+static uint64_t id_of_path(struct admin_call *call) {
+    return strtoull(admin_param(call, "id"), NULL, 16);
+}
+
+// Copies the names with the id in the path. Returns false if the listing may lack some.
+static bool listing_use(struct deleted_call *self) {
+    const struct deleted_listing *listing = self->call.admin->deleted;
+    if (!listing || listing->stamp.made_zxid != self->stamp.made_zxid ||
+        listing->stamp.children_made != self->stamp.children_made)
+        return false;
+    const uint64_t id = id_of_path(&self->call);
+    size_t first = 0, end = listing->count;
+    while (first < end) {
+        const size_t middle = first + (end - first) / 2;
+        if (listing->names[middle].id < id)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    while (end < listing->count && listing->names[end].id == id) end++;
+    self->names.count = end - first;
+    self->names.items = rt_arena_zero(self->call.arena, end - first + 1, sizeof(*listing->names));
+    memcpy(self->names.items, listing->names + first, (end - first) * sizeof(*listing->names));
+    return true;
+}
+
+static void names_select(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
     if (is_cluster_wide(call)) return self->then(call);
     // Refuses the call if the rules cannot be read, since they would then hide every topic of the
     // namespace.
@@ -184,7 +227,7 @@ static void on_names(struct admin_call *call, rt_err err) {
     if (!admin_is_superuser(call) && !admin_rules_are_known(call, rt_bytes_of(any))) return;
     const uint64_t space = broker_kept_hash(rt_bytes_of(namespace_of_path(call)));
     const bool is_of_one = self->then != rows_list;
-    const uint64_t id = is_of_one ? strtoull(admin_param(call, "id"), NULL, 16) : 0;
+    const uint64_t id = is_of_one ? id_of_path(call) : 0;
     size_t count = 0;
     for (size_t i = 0; i < self->names.count; i++) {
         const struct broker_kept_name name = self->names.items[i];
@@ -194,10 +237,21 @@ static void on_names(struct admin_call *call, rt_err err) {
     self->then(call);
 }
 
+static void on_names(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    self->names = broker_kept_names_parse(call->steps.record.names,
+                                          err ? 0 : call->steps.record.name_count, call->arena);
+    if (!err) listing_keep(self);
+    names_select(self);
+}
+
 static void on_synced(struct broker_steps *steps, rt_err err) {
-    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
-    if (err) return on_names(call, err);
-    admin_list(call, on_names);
+    struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
+    if (err) return on_names(&self->call, err);
+    self->stamp = (struct deleted_stamp){steps->record.made_zxid, steps->record.children_made};
+    if (self->then != rows_list && listing_use(self)) return names_select(self);
+    admin_list(&self->call, on_names);
 }
 
 static void names_list(struct admin_call *call) {

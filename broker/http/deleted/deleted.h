@@ -32,9 +32,16 @@ struct deleted_log {
     bool has_returned;
 };
 
+// Equal stamps of the root of the kept records show that no record was created between them.
+struct deleted_stamp {
+    int64_t made_zxid;
+    uint32_t children_made;
+};
+
 struct deleted_call {
     struct admin_call call;  // its `result` is {"held": records, "notes": texts, "topics": rows}
     struct broker_kept_names names;
+    struct deleted_stamp stamp;  // from before the names were listed
     struct deleted_log *logs;  // of the topic, one for each partition
     size_t count, at, inner;
     admin_handler *then;

@@ -1,5 +1,7 @@
 #include "broker/listeners/registry/matching.h"
 
+#include <assert.h>
+
 #include "runtime/digest/sha256.h"
 #include "runtime/json/sorted.h"
 
@@ -30,6 +32,7 @@ static json_t *guid_compute(const json_t *record, const struct registry_schema *
     struct rt_buf text = {0};
     json_t *head = json_pack("[s]", schema->format->name), *reference;
     size_t i;
+    assert(!json_object_get(record, "id"));  // a stored schema may have no identity
     json_array_foreach(json_object_get(record, "references"), i, reference)
         json_array_append_new(head, reference_describe(reference));
     rt_json_print(head, &text);

@@ -57,6 +57,36 @@ Test(registry_formats, the_identity_of_avro_ignores_spelling_but_not_content) {
     refusal_expect(&registry_avro, "'int'},{'name':'x','type':'long'", "malformed");
 }
 
+static rt_err stored_load(struct registry_schema *schema, const char *text) {
+    struct rt_arena arena = {0};
+    json_t *record = json_pack("{s:i}", "id", 1);
+    const struct registry_source source = {"", unquoted(&arena, text), record};
+    const rt_err err = registry_schema_load(schema, &registry_avro, &source, 1, NULL);
+    json_decref(record);
+    rt_arena_fini(&arena);
+    return err;
+}
+
+Test(registry_formats, a_stored_avro_schema_is_compared_without_an_identity) {
+    static const struct change change = {RECORD("'R'", ""),
+                                         RECORD("'R'", "{'name':'a','type':'int'}"), "default"};
+    struct registry_schema stored;
+    cr_assert_eq(stored_load(&stored, change.before), RT_OK);
+    cr_assert_eq(stored.identity.size, 0);
+    change_expect(stored, valid(&registry_avro, NULL, change.after), &change);
+}
+
+Test(registry_formats, a_damaged_stored_avro_schema_is_refused) {
+    static const char *const texts[] = {"'int'},{'name':'x','type':'long'", "{",
+                                        "'int'}],'fields':[],'x':[{'y':1",
+                                        "'int'}],'type':'string','x':[{'y':1"};
+    for (size_t i = 0; i < COUNT(texts); i++) {
+        struct registry_schema stored;
+        cr_assert_eq(stored_load(&stored, texts[i]), RT_EINVAL, "%s", texts[i]);
+        registry_schema_fini(&stored);
+    }
+}
+
 #define FIELD(members) RECORD("'s.R'", "{'name':'a'," members "}")
 
 Test(registry_formats, the_meaning_of_avro_is_what_java_prints) {

@@ -160,7 +160,12 @@ static void avro_describe(const struct registry_schema *schema, struct registry_
 
 // LOADING
 
+static bool is_stored(const struct registry_source *source) {
+    return json_object_get(source->record, "id") != NULL;
+}
+
 // The sources are parsed as the fields of one record, so each knows the names of those before it.
+// A new text is first parsed alone, so that it cannot close its field and add others.
 static rt_err sources_join(const struct registry_source *sources, size_t count, struct rt_buf *all,
                            struct rt_why *why) {
     rt_buf_print(all, "{\"type\":\"record\",\"name\":\"geminga_sources_\",\"fields\":[");
@@ -168,13 +173,26 @@ static rt_err sources_join(const struct registry_source *sources, size_t count, 
         rt_buf_print(all, "%s{\"name\":\"s%zu\",\"type\":", i ? "," : "", i);
         const size_t start = all->size;
         registry_json_blank_comments(sources[i].text, all);
-        json_t *alone = registry_json_parse(rt_bytes_skip(rt_buf_bytes(all), start), why);
-        if (!alone) return RT_EINVAL;
-        json_decref(alone);
+        if (!is_stored(&sources[i])) {
+            json_t *alone = registry_json_parse(rt_bytes_skip(rt_buf_bytes(all), start), why);
+            if (!alone) return RT_EINVAL;
+            json_decref(alone);
+        }
         rt_buf_print(all, "}");
     }
     rt_buf_print(all, "]}");
     return RT_OK;
+}
+
+// `avro` has the joined sources. The identity is that of the last one.
+static void identity_print(const struct broker_avro_schema *avro, struct rt_buf *out) {
+    bool *seen = rt_alloc_zero(avro->count, sizeof(*seen));
+    seen[avro->root->index] = true;
+    json_t *fields = fields_normalize(avro->root, seen);
+    rt_json_print_sorted(json_object_get(json_array_get(fields, avro->root->count - 1), "type"),
+                         out);
+    json_decref(fields);
+    rt_free(seen);
 }
 
 static rt_err avro_load(struct registry_schema *schema, const struct registry_source *sources,
@@ -185,13 +203,9 @@ static rt_err avro_load(struct registry_schema *schema, const struct registry_so
     if (!err) err = broker_avro_parse(rt_buf_bytes(&all), avro, why);
     rt_buf_fini(&all);
     if (err) return err;
-    bool *seen = rt_alloc_zero(avro->count, sizeof(*seen));
-    seen[avro->root->index] = true;
-    json_t *fields = fields_normalize(avro->root, seen);
-    rt_json_print_sorted(json_object_get(json_array_get(fields, count - 1), "type"),
-                         &schema->identity);
-    json_decref(fields);
-    rt_free(seen);
+    if (avro->root->kind != BROKER_AVRO_RECORD || avro->root->count != count)
+        return rt_why_set(why, RT_EINVAL, "A stored schema is malformed");
+    if (!is_stored(&sources[count - 1])) identity_print(avro, &schema->identity);
     avro->root = avro->root->fields[count - 1].type;
     avro->is_strict = true;
     return RT_OK;

@@ -16,7 +16,7 @@ struct registry_source {
     const char *name;  // by which others reference it
     struct rt_bytes text;
     // May be NULL. Its "guid", and the "name" and "guid" of its "references", tell which of the
-    // earlier sources with one name it means.
+    // earlier sources with one name it means. With an "id" it is stored, and so was checked before.
     const json_t *record;
 };
 
@@ -24,7 +24,8 @@ struct registry_schema {
     const struct registry_format *format;
     // Equal for schemas that differ only in layout, comments, the order of JSON members, the
     // spelling of a type's name, or in being Protobuf's text or its descriptor. Guids are made of
-    // it, so it must not change between releases.
+    // it, so it must not change between releases. It is empty for a stored Avro schema, whose
+    // record has the guid.
     struct rt_buf identity;
 
     struct broker_avro_schema *avro;  // private from here
