@@ -8,11 +8,12 @@
 #include <string.h>
 
 #include "runtime/exact_slab.h"
+#include "runtime/huge_memory.h"
 #include "runtime/loop_internal.h"
 #include "runtime/mem.h"
 #include "runtime/poison.h"
 
-enum { CLASS_COUNT = 5, RT_SLAB_LARGE = CLASS_COUNT, OWNER_BYTES = 1 };
+enum { CLASS_COUNT = 5, RT_SLAB_LARGE = CLASS_COUNT, RT_SLAB_HUGE, OWNER_BYTES = 1 };
 
 static const size_t class_sizes[CLASS_COUNT] = {RT_SLAB_1K, RT_SLAB_4K, RT_SLAB_16K, RT_SLAB_64K,
                                                 RT_SLAB_256K};
@@ -41,7 +42,10 @@ struct rt_slab_pool *rt_slab_pool_enter(struct rt_slab_pool *pool) {
 
 static void slab_free(struct rt_slab *slab) {
     RT_UNPOISON(slab->data, slab->capacity);
-    rt_free(slab);
+    if (slab->class_index == RT_SLAB_HUGE)
+        rt_huge_unmap(slab, sizeof(*slab) + slab->capacity);
+    else
+        rt_free(slab);
 }
 
 static unsigned class_of(size_t size) {
@@ -88,7 +92,7 @@ void rt_slab_pool_free(struct rt_slab_pool *pool) {
 static void pool_keep(struct rt_slab_pool *pool, struct rt_slab *slab) {
     size_t free_bytes = atomic_load_explicit(&pool->free_bytes, memory_order_relaxed);
     size_t kept_bytes = free_bytes + slab_footprint(slab);
-    if (slab->class_index == RT_SLAB_LARGE || kept_bytes > pool->free_bytes_max) {
+    if (slab->class_index >= RT_SLAB_LARGE || kept_bytes > pool->free_bytes_max) {
         slab_free(slab);
         return;
     }
@@ -139,6 +143,17 @@ static struct rt_slab *pool_take(struct rt_slab_pool *pool, unsigned class_index
     return slab;
 }
 
+static struct rt_slab *slab_begin(struct rt_slab *slab, struct rt_budget *budget) {
+    struct rt_slab_pool *pool = slab->pool;
+    atomic_store_explicit(&slab->refs, 1, memory_order_relaxed);
+    atomic_store_explicit(&slab->budget, budget, memory_order_relaxed);
+    slab->next_free = NULL;
+    if (budget) rt_budget_charge(budget, slab_footprint(slab));
+    atomic_fetch_add_explicit(&pool->held_bytes, slab_footprint(slab), memory_order_relaxed);
+    owner_count(&pool->taken);
+    return slab;
+}
+
 static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index, size_t size,
                                 struct rt_budget *budget) {
     struct rt_slab *slab = pool_take(pool, class_index);
@@ -150,13 +165,16 @@ static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index,
         slab->capacity = capacity;
         slab->pool = pool;
     }
-    atomic_store_explicit(&slab->refs, 1, memory_order_relaxed);
-    atomic_store_explicit(&slab->budget, budget, memory_order_relaxed);
-    slab->next_free = NULL;
-    if (budget) rt_budget_charge(budget, slab_footprint(slab));
-    atomic_fetch_add_explicit(&pool->held_bytes, slab_footprint(slab), memory_order_relaxed);
-    owner_count(&pool->taken);
-    return slab;
+    return slab_begin(slab, budget);
+}
+
+struct rt_slab *rt_slab_get_huge(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {
+    struct rt_slab *slab = size < SIZE_MAX / 2 ? rt_huge_map(sizeof(*slab) + size) : NULL;
+    if (!slab) return rt_slab_get(pool, size, budget);
+    slab->class_index = RT_SLAB_HUGE;
+    slab->capacity = size;
+    slab->pool = pool;
+    return slab_begin(slab, budget);
 }
 
 struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {
@@ -193,7 +211,7 @@ static void return_foreign(struct rt_slab_pool *pool, struct rt_slab *slab) {
     size_t size = slab_footprint(slab);
     size_t waiting = atomic_fetch_add_explicit(&pool->returned_bytes, size, memory_order_relaxed);
     atomic_fetch_add_explicit(&pool->foreign_returns, 1, memory_order_relaxed);
-    if (slab->class_index == RT_SLAB_LARGE || waiting + size > pool->free_bytes_max) {
+    if (slab->class_index >= RT_SLAB_LARGE || waiting + size > pool->free_bytes_max) {
         atomic_fetch_sub_explicit(&pool->returned_bytes, size, memory_order_relaxed);
         slab_free(slab);
         return;

@@ -12,6 +12,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/prefetch.h"
 #include "runtime/stream_private.h"
 
 enum {
@@ -94,8 +95,10 @@ void rt_output_make_room(struct rt_conn *conn, size_t size) {
 
 void rt_output_stage(struct rt_conn *conn, struct rt_bytes bytes) {
     if (bytes.size == 0 || !takes_output(conn)) return;
-    memcpy(staging_room(conn, bytes.size), bytes.data, bytes.size);
+    uint8_t *room = staging_room(conn, bytes.size);
+    memcpy(room, bytes.data, bytes.size);
     queue_staged(conn, bytes.size);
+    rt_prefetch_next(room, bytes.size, conn->out.staging->capacity - conn->out.staging_used);
     output_queued(conn);
 }
 

@@ -1,7 +1,16 @@
 // jemalloc's statistics, and its settings that can only be made at run time. cli/memory.c has the
-// others.
+// others. Also the blocks with huge pages (huge_memory.h), which bypass jemalloc.
 #include "runtime/real/allocator.h"
 
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "runtime/backend.h"
+#include "runtime/huge_memory.h"
 #include "runtime/real/real.h"
 
 // jemalloc's; NULL with another allocator.
@@ -24,7 +33,8 @@ uint64_t real_allocated_bytes(void) {
     uint64_t epoch = 1;  // writing it refreshes the statistics
     size_t allocated = 0, size = sizeof(allocated);
     if (!mallctl || mallctl("epoch", NULL, NULL, &epoch, sizeof(epoch))) return 0;
-    return mallctl("stats.allocated", &allocated, &size, NULL, 0) ? 0 : allocated;
+    if (mallctl("stats.allocated", &allocated, &size, NULL, 0)) return 0;
+    return allocated + rt_huge_mapped_bytes();
 }
 
 // In jemalloc 5.3 the first arena keeps the default threshold of 8 MiB.
@@ -33,4 +43,57 @@ void rt_real_allocator_configure(void) {
     if (!mallctl || mallctl("opt.oversize_threshold", &threshold, &size, NULL, 0) || !threshold)
         return;
     mallctl("arena.0.oversize_threshold", NULL, NULL, &threshold, size);
+}
+
+// HUGE PAGES
+
+// Each block is a mapping of its own, and a process may have only about 65,000 of them.
+static const size_t huge_bytes_max = (size_t)1024 * RT_HUGE_PAGE;
+static atomic_size_t huge_bytes;
+static bool huge_needs_advice;
+
+static void huge_mode_read(void) {
+    char mode[64] = {0};
+    int fd = open("/sys/kernel/mm/transparent_hugepage/enabled", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return;
+    huge_needs_advice = read(fd, mode, sizeof(mode) - 1) > 0 && strstr(mode, "[madvise]");
+    close(fd);
+}
+
+static size_t pages_size(size_t size) {
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    return (size + page - 1) / page * page;
+}
+
+// A crash of a simulated node frees only the blocks of its heap.
+static bool is_simulated(void) {
+    struct rt_heap *heap = rt_heap_enter(NULL);
+    rt_heap_enter(heap);
+    return heap != NULL;
+}
+
+void *rt_huge_map(size_t size) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    if (is_simulated() || size < RT_HUGE_PAGE || size > huge_bytes_max) return NULL;
+    pthread_once(&once, huge_mode_read);
+    if (!huge_needs_advice || atomic_load(&huge_bytes) > huge_bytes_max - size) return NULL;
+    size = pages_size(size);
+    char *base =
+        mmap(NULL, size + RT_HUGE_PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (base == MAP_FAILED) return NULL;
+    size_t before = -(uintptr_t)base % RT_HUGE_PAGE;
+    if (before) munmap(base, before);
+    munmap(base + before + size, RT_HUGE_PAGE - before);
+    madvise(base + before, size, MADV_HUGEPAGE);  // after an error the block has small pages
+    atomic_fetch_add(&huge_bytes, size);
+    return base + before;
+}
+
+void rt_huge_unmap(void *memory, size_t size) {
+    munmap(memory, pages_size(size));
+    atomic_fetch_sub(&huge_bytes, pages_size(size));
+}
+
+size_t rt_huge_mapped_bytes(void) {
+    return atomic_load(&huge_bytes);
 }

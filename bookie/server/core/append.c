@@ -7,6 +7,7 @@
 #include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/planted.h"
+#include "runtime/prefetch.h"
 
 // A key or fence record that is appended before a call's own record. The call does not wait for its
 // completion, but fencing reads wait for a fence record.
@@ -167,6 +168,7 @@ static void append_ended(struct bookie_journal_op *op, rt_err err) {
     struct bookie_call *call = rt_container_of(op, struct bookie_call, journal);
     if (!call->append_err) call->append_err = err;
     if (--call->open_writes) return;
+    if (call->next_append) rt_prefetch(call->next_append, offsetof(struct bookie_call, read));
     uint64_t delay_ns = add_delay_ns(call);
     if (!delay_ns) return chain_answer(call);
     rt_timer_init(&call->timer, call->core->loop, delay_ended, "bookie.copy");

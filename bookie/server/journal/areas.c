@@ -3,9 +3,13 @@
 #include <assert.h>
 
 #include "bookie/server/journal/format.h"
+#include "runtime/huge_memory.h"
 #include "runtime/mem.h"
 
 static const uint64_t surplus_ns = RT_NS_PER_S;
+// Under load, areas are free after each flush and needed again before the next one. So they are
+// then surplus only after this many periods.
+enum { BUSY_PERIODS = 10 };
 
 static uint8_t *aligned_start_of(struct rt_slab *area) {
     return area->data + (0 - (uintptr_t)area->data) % RT_FILE_ALIGN;
@@ -29,6 +33,10 @@ static void unused_min_track(struct journal_areas *areas) {
 
 static void surplus_free(struct rt_timer *timer) {
     struct journal_areas *areas = rt_container_of(timer, struct journal_areas, timer);
+    bool is_busy = areas->has_opened && ++areas->periods < BUSY_PERIODS;
+    areas->has_opened = false;
+    if (is_busy) return rt_timer_after(timer, surplus_ns);
+    areas->periods = 0;
     for (size_t i = areas->count; i-- > 0 && areas->unused_min > 0;) {
         if (rt_slab_is_shared(areas->slabs[i])) continue;
         rt_slab_drop(areas->slabs[i]);
@@ -46,13 +54,16 @@ static bool area_open(struct journal_areas *areas) {
     if (at == areas->count_max) return false;
     if (at == areas->count) {
         areas->slabs = rt_realloc(areas->slabs, ++areas->count * sizeof(struct rt_slab *));
-        areas->slabs[at] =
-            rt_slab_get(rt_loop_slabs(areas->loop), areas->area_bytes + RT_FILE_ALIGN, NULL);
+        struct rt_slab_pool *pool = rt_loop_slabs(areas->loop);
+        size_t size = areas->area_bytes + RT_FILE_ALIGN;
+        // Under a light load most of the only area is never touched.
+        areas->slabs[at] = at ? rt_slab_get_huge(pool, size, NULL) : rt_slab_get(pool, size, NULL);
     }
     struct rt_slab *area = areas->slabs[at];
     areas->slabs[at] = areas->slabs[0];
     areas->slabs[0] = area;
     areas->used = 0;
+    areas->has_opened = true;
     return true;
 }
 

@@ -2,8 +2,8 @@
 //
 // An area is a slab in which batches follow each other, each aligned to a page. It is used again
 // when all references to it are dropped, which is after the flush of its entries. Areas are kept
-// for that, because the kernel has to zero each page of new memory. Surplus ones are freed after a
-// second or two.
+// for that, because the kernel has to zero each page of new memory. Surplus ones are freed a few
+// seconds after the load has ended.
 #ifndef GEMINGA_BOOKIE_SERVER_JOURNAL_AREAS_H
 #define GEMINGA_BOOKIE_SERVER_JOURNAL_AREAS_H
 
@@ -16,7 +16,9 @@ struct journal_areas {
     struct rt_slab **slabs;  // the first one is being filled
     size_t count, count_max;
     size_t used;        // bytes of the first area, a multiple of the page size
-    size_t unused_min;  // least number of unreferenced areas since the timer was armed
+    size_t unused_min;  // least number of unreferenced areas during the last `periods`
+    unsigned periods;   // of the timer
+    bool has_opened;    // an area was begun in the current period
     struct rt_timer timer;
 };
 

@@ -10,6 +10,7 @@
 #include "bookie/server/journal/journal_internal.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/planted.h"
+#include "runtime/prefetch.h"
 
 // Records whose appends complete before the sync (deferred ones, or all with journalSyncData=false)
 // are synced after this time.
@@ -160,6 +161,7 @@ static void batch_put(struct bookie_journal *journal, struct journal_batch *batc
     batch->body_crc = record->crc32c ? rt_crc32c_join(crc, *record->crc32c, body_size) : crc;
     batch->size += size;
     batch->count++;
+    rt_prefetch_next(begin, size, batch->place.room - batch->size);
     if (batch->place.area) bookie_journal_areas_fill(&journal->areas, &batch->place, batch->size);
     if (batch->size <= journal->batch_bytes)
         journal->expected_size = larger(journal->expected_size, batch->size);

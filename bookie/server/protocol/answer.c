@@ -150,9 +150,9 @@ static bool is_for_core(enum proto_bk_kind kind) {
     return false;
 }
 
-bool bookie_conn_answer_alone(struct bookie_conn *conn, const struct proto_bk_request *request) {
-    bool fits = version_fits(request);
-    if (fits && conn->is_authorized && is_for_core(request->kind)) return false;
+// Inlined, it would make each add wait for a load of the request's fields that were just stored.
+[[gnu::noinline]] static void answer_here(struct bookie_conn *conn,
+                                          const struct proto_bk_request *request, bool fits) {
     struct proto_bk_response response = {.form = request->form,
                                          .kind = request->kind,
                                          .operation = request->operation,
@@ -176,5 +176,11 @@ bool bookie_conn_answer_alone(struct bookie_conn *conn, const struct proto_bk_re
         tls_start(conn, &response);
     else
         head_send(conn, &response, 0);
+}
+
+bool bookie_conn_answer_alone(struct bookie_conn *conn, const struct proto_bk_request *request) {
+    bool fits = version_fits(request);
+    if (fits && conn->is_authorized && is_for_core(request->kind)) return false;
+    answer_here(conn, request, fits);
     return true;
 }

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "bookie/server/protocol/conn.h"
+#include "runtime/prefetch.h"
 
 enum {
     CALLS_PER_CONN = 10000,
@@ -25,7 +26,7 @@ struct conn_call *bookie_server_call_take(struct bookie_server *server, struct b
     struct conn_call *call;
     if (node) {
         call = rt_container_of(node, struct conn_call, link);
-        server->idle_count--;
+        if (--server->idle_count) rt_prefetch(server->idle.next, sizeof(*call));
     } else {
         call = RT_NEW(struct conn_call);
     }

@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "bookie/server/store/store_internal.h"
+#include "runtime/huge_memory.h"
 #include "runtime/mem.h"
 #include "runtime/planted.h"
 
@@ -251,11 +252,18 @@ static size_t batch_fill(struct bookie_store *store, struct bookie_direct_batch 
     return (size + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
-static void batch_reserve(struct bookie_direct_batch *batch, size_t size) {
+// A batch of a quarter of a huge page or more gets whole huge pages.
+static void batch_reserve(struct bookie_store *store, struct bookie_direct_batch *batch,
+                          size_t size) {
     if (size <= batch->capacity) return;
-    rt_free(batch->memory);
-    batch->capacity = size < BATCH_BYTES ? 2 * size : size + RUN_BYTES;
-    batch->memory = rt_alloc_aligned(RT_FILE_ALIGN, batch->capacity);
+    if (batch->slab) rt_slab_drop(batch->slab);
+    size_t whole = (size < RUN_BYTES ? 2 * size : size + RUN_BYTES) + 2 * (size_t)RT_FILE_ALIGN;
+    if (whole > RT_HUGE_PAGE / 2) whole += -whole % RT_HUGE_PAGE;
+    batch->slab =
+        rt_slab_get_huge(rt_loop_slabs(store->loop), whole - sizeof(struct rt_slab), NULL);
+    size_t skipped = -(uintptr_t)batch->slab->data % RT_FILE_ALIGN;
+    batch->memory = batch->slab->data + skipped;
+    batch->capacity = batch->slab->capacity - skipped;
 }
 
 static void batch_begin(struct bookie_store *store) {
@@ -268,7 +276,7 @@ static void batch_begin(struct bookie_store *store) {
     batch->offset = batch->file->end;
     batch->generation = bookie_direct_generation(batch->generation, store->state.owner,
                                                  batch->file->id, batch->offset);
-    batch_reserve(batch, size);
+    batch_reserve(store, batch, size);
     direct->next = batch;
     if (needs_worker(store, batch))
         return rt_work_submit(&direct->work, store->loop, encode_run, on_encode_done,
@@ -328,7 +336,8 @@ void bookie_direct_memory_free(struct bookie_store *store) {
     for (unsigned i = 0; i < 2; i++) {
         struct bookie_direct_batch *batch = &direct->batches[i];
         rt_buf_fini(&batch->locations);
-        rt_free(batch->memory);
+        if (batch->slab) rt_slab_drop(batch->slab);
+        batch->slab = NULL;
         batch->memory = NULL;
         batch->capacity = 0;
     }

@@ -82,7 +82,8 @@ struct bookie_direct_batch {
     struct bookie_direct_file *file;
     unsigned half;
     uint64_t offset, generation;
-    uint8_t *memory;  // aligned; kept for the next batch
+    struct rt_slab *slab;  // kept for the next batch
+    uint8_t *memory;       // in the slab, aligned
     size_t capacity, size;
     struct rt_buf locations;  // of struct bookie_location, in the order of the runs
     bool is_encoded;

@@ -242,7 +242,7 @@ static enum bookie_flush_step undone(struct bookie_flush *flush) {
 static enum bookie_flush_step cleared(struct bookie_flush *flush) {
     struct bookie_store *store = flush->store;
     for (unsigned i = 0; i < store->dir_count; i++) store->dirs[i].space = flush->spaces[i];
-    bookie_cache_spares_move(&flush->garbage, bookie_store_frozen(store));
+    bookie_cache_spares_move(&flush->garbage, bookie_store_active(store));
     return BOOKIE_FLUSH_IDLE;
 }
 
@@ -278,7 +278,6 @@ void bookie_flush_ops_answer(struct rt_list *ops, rt_err err) {
 }
 
 static void flush_ended(struct bookie_flush *flush) {
-    const uint64_t spares_kept_ns = RT_NS_PER_S;
     struct bookie_store *store = flush->store;
     uint64_t took_ns = rt_loop_clock(store->loop) - flush->started_ns;
     store->stats.flush_ns_last = took_ns;
@@ -298,7 +297,7 @@ static void flush_ended(struct bookie_flush *flush) {
     uint64_t counted_ns = took_ns < interval_ns / 2 ? took_ns : interval_ns / 2;
     if (interval_ns > 0 && !rt_timer_is_armed(&store->flush_timer) && !store->closed)
         rt_timer_after(&store->flush_timer, interval_ns - counted_ns);
-    if (!store->closed) rt_timer_after(&store->spares_timer, spares_kept_ns);
+    if (!store->closed) bookie_flush_spares_watch(store);
     bookie_store_maybe_close(store);
 }
 

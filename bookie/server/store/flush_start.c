@@ -42,6 +42,7 @@ void bookie_flush_begin(struct bookie_flush *flush, bool is_now) {
     rt_list_splice(&flush->ops, &store->flush_ops);
     marks_snapshot(flush);
     bookie_ledgers_turn(store);
+    bookie_cache_spares_move(bookie_store_active(store), bookie_store_frozen(store));
     store->halves[store->active].is_frozen = true;
     store->active ^= 1;
     assert(bookie_cache_is_empty(bookie_store_active(store)));
@@ -56,14 +57,24 @@ void bookie_flush_start(struct bookie_store *store) {
 }
 
 static void spares_free(struct bookie_store *store) {
-    for (unsigned i = 0; i < 2; i++) bookie_cache_spares_drop(&store->halves[i]);
+    bookie_cache_spares_drop(bookie_store_active(store));
     bookie_direct_memory_free(store);
     bookie_appender_chunk_free(&store->flush.appender);
 }
 
+void bookie_flush_spares_watch(struct bookie_store *store) {
+    store->spares_seen = bookie_store_active(store)->spare_count;
+    rt_timer_after(&store->spares_timer, RT_NS_PER_S);
+}
+
+// The spare segments stay as long as adds take at least one of them each second.
 static void on_spares_timer(struct rt_timer *timer) {
     struct bookie_store *store = rt_container_of(timer, struct bookie_store, spares_timer);
-    if (!bookie_flush_is_under_way(store)) spares_free(store);
+    if (bookie_flush_is_under_way(store)) return;
+    if (bookie_store_active(store)->spare_count < store->spares_seen)
+        bookie_flush_spares_watch(store);
+    else
+        spares_free(store);
 }
 
 static void on_flush_task(struct rt_task *task) {

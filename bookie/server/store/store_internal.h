@@ -137,6 +137,7 @@ struct bookie_store {
     bool flush_asked;
     struct rt_timer flush_timer;
     struct rt_timer spares_timer;  // frees what a flush has kept for a next one that does not come
+    size_t spares_seen;            // spare segments of the write cache when that timer was armed
 
     struct rt_task *closed;  // not NULL: the store is being closed
     void (*close_go_on)(struct bookie_store *store);

@@ -7,14 +7,16 @@
 #include <string.h>
 
 #include "bookie/server/store/extent.h"
+#include "runtime/huge_memory.h"
 #include "runtime/mem.h"
+#include "runtime/prefetch.h"
 
 enum {
     RUN_MIN = 4,
     RUN_MAX = 256,
     SEGMENT_MIN = 16 << 10,
-    // With its header a segment is a size of the allocator, whose next size is a quarter larger.
-    SEGMENT_MAX = (1 << 20) - sizeof(struct rt_slab),
+    // With its header a segment is one huge page, which is also a size of the allocator.
+    SEGMENT_MAX = RT_HUGE_PAGE - sizeof(struct rt_slab),
     BUCKETS_MIN = 64,
     // Estimated overhead of one heap allocation.
     HEAP_OVERHEAD = 16
@@ -339,10 +341,17 @@ static void segment_push(struct bookie_cache_half *half, struct rt_slab *segment
     half->segments[half->segment_count++] = segment;
 }
 
+// Under a light load most of the only segment is never touched, so it has small pages.
+static struct rt_slab *segment_get(struct bookie_cache_half *half, size_t size) {
+    bool is_usual = size == half->segment_bytes;
+    if (is_usual && half->spare_count > 0) return half->spares[--half->spare_count];
+    if (is_usual && half->used_bytes >= size)
+        return rt_slab_get_huge(half->pool, size, half->budget);
+    return rt_slab_get(half->pool, size, half->budget);
+}
+
 static void segment_add(struct bookie_cache_half *half, size_t size) {
-    bool has_spare = size == half->segment_bytes && half->spare_count > 0;
-    segment_push(half, has_spare ? half->spares[--half->spare_count]
-                                 : rt_slab_get(half->pool, size, half->budget));
+    segment_push(half, segment_get(half, size));
     half->used_bytes += rt_slab_charge_size(size);
 }
 
@@ -371,6 +380,7 @@ static void body_copy(struct bookie_cache_half *half, const struct rt_bytes *par
     struct rt_writer w = rt_writer_over(place, entry->size);
     for (unsigned i = 0; i < part_count; i++) rt_write_bytes(&w, parts[i]);
     assert(!rt_writer_failed(&w));
+    rt_prefetch_next(place, entry->size, half->open_left);
 }
 
 // Uses an upper bound of the memory that a put may allocate: a segment, a ledger, a run, and arrays

@@ -1,6 +1,7 @@
 #include "bookie/client/registry.h"
 #include "broker/storage/log/fencing.h"
 #include "broker/storage/log/managed_internal.h"
+#include "runtime/prefetch.h"
 #include "runtime/log.h"
 
 enum { FENCED_WAIT_MS = 200 };
@@ -105,6 +106,10 @@ static void add_complete(struct managed_ledger *ledger, struct managed_add *add)
     add->ordinal = broker_ledger_list_last(&ledger->ledger_list);
     add->position = (struct proto_ml_position){ledger->current->id, add->add.entry};
     struct managed_entry entry = {add->ordinal, add->position, add->payload};
+    if (add->link.next != &ledger->sent) {
+        const struct rt_slice next = add_of(add->link.next)->payload;
+        rt_prefetch(next.data, next.size);  // the cache or a consumer's output will copy it
+    }
     managed_tail_put(&ledger->tail, &entry, rt_loop_slabs(ledger->context->loop));
     managed_tenant_on_cached(ledger);
     add_end(ledger, add, RT_OK);

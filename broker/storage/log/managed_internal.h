@@ -69,6 +69,7 @@ struct managed_handle {
 struct managed_cache_share {
     size_t bytes;              // of managed_tails.bytes
     struct rt_budget *budget;  // its memory in flight
+    bool is_short;  // since the last check, other caches have left a tail too little room
 };
 
 // Whether the tenant's caches may grow by `more`. They get at most a quarter of its memory, so that
@@ -84,6 +85,7 @@ struct managed_tenant {
     struct managed_window appends, reads;
     struct managed_cache_share share;
     struct rt_list caching;  // ledgers that may have cached entries
+    struct rt_list lagging;  // ledgers whose tail may be above its usual size
     struct rt_timer cache_check;
     size_t check_sooner_bytes;  // a cache of this size makes `cache_check` fire sooner
 };
@@ -92,6 +94,9 @@ struct managed_tail {
     struct managed_entry *entries;  // ring buffer
     size_t first, count, capacity;
     size_t bytes, bytes_max;
+    size_t lag_bytes;                   // a higher limit, for readers that were behind lately
+    struct rt_list lagging;             // in the tenant's list, if `is_lagging`
+    size_t copy_room;                   // free bytes behind the newest entry, if that is a copy
     struct managed_tails *all;          // limit shared by the loop; may be NULL
     struct managed_cache_share *share;  // NULL: it has no tenant
     struct managed_tail_run {        // the latest payloads that lie one after the other in one slab
@@ -101,6 +106,8 @@ struct managed_tail {
     } run;
     uint64_t idle_since;  // the first trim after the newest entry; 0: there was none yet
     bool has_full_slabs;  // the run before filled at least half of its slab
+    bool is_lagging;
+    bool is_used;         // by a put or a read, since the tenant last looked for idle topics
     bool is_unread;       // the topic was not read since it was opened, so few entries are kept
 };
 
@@ -404,6 +411,7 @@ void managed_reads_init(struct managed_ledger *ledger);
 // managed_tenant.c
 void managed_tenant_join(struct managed_ledger *ledger);
 void managed_tenant_leave(struct managed_ledger *ledger);  // its caches are empty
+void managed_tenant_note_read(struct managed_ledger *ledger, uint64_t ordinal);
 void managed_tenant_on_cached(struct managed_ledger *ledger);
 
 // managed_read_cache.c
@@ -421,6 +429,10 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used);
 void managed_tail_put(struct managed_tail *tail, const struct managed_entry *entry,
                       struct rt_slab_pool *slabs);
 const struct managed_entry *managed_tail_find(const struct managed_tail *tail, uint64_t ordinal);
+// Lets the cache grow for a reader at this entry. Returns whether the limit is above the usual one.
+bool managed_tail_grow(struct managed_tail *tail, uint64_t ordinal);
+// Lowers that limit by a quarter, and drops what exceeds it. Returns the same.
+bool managed_tail_shrink(struct managed_tail *tail);
 // Adds `more` bytes, which may be negative, to the cache usage of the loop and the tenant. Serves
 // both caches of the log.
 void managed_tail_charge(struct managed_tail *tail, ptrdiff_t more);

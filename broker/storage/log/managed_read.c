@@ -594,5 +594,6 @@ void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *rea
     rt_list_init(&read->fetch);
     rt_list_init(&read->followers);
     ledger->tail.is_unread = false;
+    managed_tenant_note_read(ledger, read->first);
     read_begin(read);
 }

@@ -1,7 +1,15 @@
 // Cache of the newest entries. Consumers that keep up read from it.
+//
+// The consumers of a busy topic are often a few megabytes behind, and each entry that they miss
+// here has to come back from a bookie. So the cache of such a topic grows to twice their lag, as
+// long as a quarter of the loop's memory stays free for other topics. It shrinks again within
+// about two seconds (managed_tenant.c).
 #include "broker/storage/log/managed_tail.h"
 
+#include <string.h>
+
 #include "broker/storage/log/managed_internal.h"
+#include "runtime/prefetch.h"
 
 // An entry is copied if its slab is more than PINNED_RATIO_MAX times as large as the entry, unless
 // the entries of this topic fill whole slabs, as those of a busy producer do.
@@ -11,6 +19,10 @@ enum { CAPACITY_FIRST = 2, PINNED_RATIO_MAX = 4, UNREAD_COUNT_MAX = 16 };
 enum { UNREAD_SMALL_BYTES = 4 << 10, UNREAD_SHARE = 16 };
 // A topic evicts only its own entries, so topics that are idle for this long free their cache.
 enum { IDLE_S = 60 };
+// A reader that is more than LAG_FACTOR_MAX times the usual size behind reads a backlog.
+enum { LAG_FACTOR_MAX = 16 };
+// A slab for copies has about this share of the cache, so that little of it is unused.
+enum { COPY_SLAB_SHARE = 16 };
 
 static struct managed_entry *entry_at(const struct managed_tail *tail, size_t index) {
     return &tail->entries[(tail->first + index) & (tail->capacity - 1)];
@@ -67,14 +79,31 @@ static void capacity_grow(struct managed_tail *tail) {
     tail->first = 0;
 }
 
+static size_t limit_bytes(const struct managed_tail *tail) {
+    const struct managed_tails *all = tail->all;
+    bool may_grow = !all || all->bytes <= all->bytes_max / 4 * 3;
+    return may_grow && tail->lag_bytes > tail->bytes_max ? tail->lag_bytes : tail->bytes_max;
+}
+
 static bool has_capacity(const struct managed_tail *tail, struct rt_slice payload) {
     const struct managed_tails *all = tail->all;
     if (tail->is_unread && tail->count >= UNREAD_COUNT_MAX) return false;
     if (tail->is_unread && all && payload.size > UNREAD_SMALL_BYTES &&
         all->bytes + payload.size > all->bytes_max / UNREAD_SHARE)
         return false;
-    return tail->bytes + payload.size <= tail->bytes_max &&
+    return tail->bytes + payload.size <= limit_bytes(tail) &&
            managed_tail_may_cache(tail, counted_if_put(tail, payload));
+}
+
+static bool room_make(struct managed_tail *tail, struct rt_slice payload) {
+    while (!has_capacity(tail, payload)) {
+        size_t size = tail->bytes + payload.size;
+        bool is_wanted = !tail->is_unread && (size <= tail->bytes_max || size <= tail->lag_bytes);
+        if (is_wanted && tail->share) tail->share->is_short = true;
+        if (!tail->count) return false;
+        oldest_drop(tail);
+    }
+    return true;
 }
 
 // Notes where the payload lies. Expects the next slab to be as full as the last one.
@@ -89,17 +118,38 @@ static void slab_run_record(struct managed_tail *tail, struct rt_slice payload) 
     run->end = payload.data + payload.size;
 }
 
+// Copies the payload behind the newest entry, or to a new slab.
+static struct rt_slice payload_copy(struct managed_tail *tail, struct rt_slice payload,
+                                    struct rt_slab_pool *slabs) {
+    struct rt_slab *slab;
+    if (!payload.size) return (struct rt_slice){0};
+    if (tail->count && payload.size <= tail->copy_room) {
+        slab = rt_slab_hold(entry_at(tail, tail->count - 1)->payload.slab);
+    } else {
+        size_t size = tail->bytes / COPY_SLAB_SHARE;
+        if (size > RT_SLAB_256K) size = RT_SLAB_256K;
+        slab = rt_slab_get(slabs, size > payload.size ? size : payload.size,
+                           tail->share ? tail->share->budget : NULL);
+        tail->copy_room = slab->capacity;
+    }
+    uint8_t *copy = slab->data + slab->capacity - tail->copy_room;
+    memcpy(copy, payload.data, payload.size);
+    tail->copy_room -= payload.size;
+    rt_prefetch_next(copy, payload.size, tail->copy_room);
+    return (struct rt_slice){slab, copy, payload.size};
+}
+
 void managed_tail_put(struct managed_tail *tail, const struct managed_entry *entry,
                       struct rt_slab_pool *slabs) {
     struct rt_slice payload = entry->payload;
     bool pins = is_small(payload);
     tail->idle_since = 0;
+    tail->is_used = true;
     slab_run_record(tail, payload);
     if (tail->has_full_slabs) pins = false;
-    struct rt_budget *budget = tail->share ? tail->share->budget : NULL;
-    payload = pins ? rt_slice_copy(slabs, budget, rt_slice_bytes(payload)) : rt_slice_hold(payload);
-    while (tail->count && !has_capacity(tail, payload)) oldest_drop(tail);
-    if (!has_capacity(tail, payload)) return rt_slice_drop(&payload);
+    if (!pins || !payload.size) tail->copy_room = 0;
+    payload = pins ? payload_copy(tail, payload, slabs) : rt_slice_hold(payload);
+    if (!room_make(tail, payload)) return rt_slice_drop(&payload);
     managed_tail_charge(tail, (ptrdiff_t)counted_if_put(tail, payload));
     if (tail->count == tail->capacity) capacity_grow(tail);
     struct managed_entry *last = entry_at(tail, tail->count++);
@@ -114,6 +164,22 @@ const struct managed_entry *managed_tail_find(const struct managed_tail *tail, u
     return ordinal >= first && ordinal - first < tail->count
                ? entry_at(tail, (size_t)(ordinal - first))
                : NULL;
+}
+
+bool managed_tail_grow(struct managed_tail *tail, uint64_t ordinal) {
+    if (!tail->count) return false;
+    uint64_t end = entry_at(tail, 0)->ordinal + tail->count;
+    size_t entry_bytes = tail->bytes / tail->count + 1, max = LAG_FACTOR_MAX * tail->bytes_max;
+    if (ordinal >= end || end - ordinal > max / entry_bytes) return false;
+    size_t wanted = 2 * (size_t)(end - ordinal) * entry_bytes;
+    if (wanted > tail->lag_bytes) tail->lag_bytes = wanted < max ? wanted : max;
+    return tail->lag_bytes > tail->bytes_max;
+}
+
+bool managed_tail_shrink(struct managed_tail *tail) {
+    tail->lag_bytes -= tail->lag_bytes / 4;
+    while (tail->bytes > limit_bytes(tail)) oldest_drop(tail);
+    return tail->lag_bytes > tail->bytes_max;
 }
 
 void managed_tail_clear(struct managed_tail *tail) {
@@ -133,5 +199,6 @@ void managed_caches_expire(struct managed_ledger *ledger) {
 
 void managed_tail_fini(struct managed_tail *tail) {
     managed_tail_clear(tail);
+    if (tail->is_lagging) rt_list_remove(&tail->lagging);
     *tail = (struct managed_tail){0};
 }

@@ -9,6 +9,7 @@ enum { CACHE_POLL_MS = 200 };
 // A cache that is a small part of the tenant's room has little to give back, and is not worth
 // waking an idle server for.
 enum { SMALL_CACHE_PARTS = 32, SMALL_CACHE_PERIODS = 5 };
+enum { EVICTION_VISITS_MAX = 1024 };  // topics in one check
 
 static void check_later(struct managed_tenant *tenant) {
     const size_t small_bytes = rt_budget_room(tenant->share.budget) / SMALL_CACHE_PARTS;
@@ -18,19 +19,57 @@ static void check_later(struct managed_tenant *tenant) {
     rt_timer_at_tick(&tenant->cache_check, periods * CACHE_POLL_MS * RT_NS_PER_MS);
 }
 
+static void caches_clear(struct managed_ledger *ledger) {
+    rt_list_remove(&ledger->caching);
+    ledger->is_caching = false;
+    managed_tail_clear(&ledger->tail);
+    managed_read_cache_clear(ledger, false);
+}
+
+// Visits the topics in turn and frees what was not used since the previous visit, until half of
+// the loop's memory is free.
+static void idle_evict(struct managed_tenant *tenant) {
+    const struct rt_list *last = tenant->caching.prev;
+    for (unsigned i = 0; i < EVICTION_VISITS_MAX && !rt_list_is_empty(&tenant->caching); i++) {
+        struct rt_list *node = tenant->caching.next;
+        struct managed_ledger *ledger = rt_container_of(node, struct managed_ledger, caching);
+        if (managed_tail_may_cache(&ledger->tail, ledger->tail.all->bytes_max / 2)) return;
+        if (ledger->tail.is_used) {
+            ledger->tail.is_used = false;
+            managed_read_cache_clear(ledger, true);
+            rt_list_remove(node);
+            rt_list_push_back(&tenant->caching, node);
+        } else {
+            caches_clear(ledger);
+        }
+        if (node == last) return;
+    }
+}
+
 static void cache_check_fire(struct rt_timer *timer) {
     struct managed_tenant *tenant = rt_container_of(timer, struct managed_tenant, cache_check);
-    const struct managed_cache_share *share = &tenant->share;
+    struct managed_cache_share *share = &tenant->share;
+    rt_list_each_safe (node, &tenant->lagging) {
+        struct managed_tail *tail = rt_container_of(node, struct managed_tail, lagging);
+        tail->is_lagging = managed_tail_shrink(tail);
+        if (!tail->is_lagging) rt_list_remove(node);
+    }
     if (rt_budget_is_tight(share->budget) ||
         (rt_budget_is_scarce(share->budget) && !managed_cache_share_fits(share, 0))) {
-        for (struct rt_list *node; (node = rt_list_pop_front(&tenant->caching));) {
-            struct managed_ledger *ledger = rt_container_of(node, struct managed_ledger, caching);
-            ledger->is_caching = false;
-            managed_tail_clear(&ledger->tail);
-            managed_read_cache_clear(ledger, false);
-        }
+        while (!rt_list_is_empty(&tenant->caching))
+            caches_clear(rt_container_of(tenant->caching.next, struct managed_ledger, caching));
     }
+    if (share->is_short) idle_evict(tenant);
+    share->is_short = false;
     if (tenant->share.bytes) check_later(tenant);
+}
+
+void managed_tenant_note_read(struct managed_ledger *ledger, uint64_t ordinal) {
+    struct managed_tail *tail = &ledger->tail;
+    tail->is_used = true;
+    if (!ledger->tenant || !managed_tail_grow(tail, ordinal) || tail->is_lagging) return;
+    rt_list_push_back(&ledger->tenant->lagging, &tail->lagging);
+    tail->is_lagging = true;
 }
 
 void managed_tenant_on_cached(struct managed_ledger *ledger) {
@@ -50,6 +89,7 @@ static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account
     managed_window_init(&tenant->appends, loop, account);
     managed_window_init(&tenant->reads, loop, account);
     rt_list_init(&tenant->caching);
+    rt_list_init(&tenant->lagging);
     rt_timer_init(&tenant->cache_check, loop, cache_check_fire, "managed.caches");
     return tenant;
 }

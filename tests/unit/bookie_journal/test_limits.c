@@ -490,3 +490,21 @@ Test(bookie_journal_limits, memory_of_dropped_records_is_used_again_and_freed_wh
     cr_assert_eq(slabs_of(limits).in_use_bytes, 0);
     end(limits);
 }
+
+Test(bookie_journal_limits, memory_that_is_filled_again_over_seconds_is_kept_meanwhile) {
+    struct limits *limits = limits_new();
+    limits->fixture->size_of = size_kept;
+    open_journal(limits);
+    keep_many(limits);
+    run(limits, drop_piece);
+    uint64_t taken = slabs_of(limits).taken;
+    limits->records = 33;
+    for (unsigned i = 0; i < 30; i++) {  // 4.3 MB/s, and a flush after each 10 MB
+        run(limits, keep_piece);
+        settle(limits);
+        rt_sim_run_for(limits->world.sim, 230 * RT_NS_PER_MS);
+        if (i % 10 == 9) run(limits, drop_piece);
+    }
+    cr_assert_eq(slabs_of(limits).taken, taken);
+    end(limits);
+}

@@ -315,3 +315,23 @@ STORE_CASE(an_entry_larger_than_the_write_cache_is_accepted) {
     fixture_reopen(fixture);
     fixture_expect(fixture, 5, 0, 3, 0);
 }
+
+SIM_CASE(bookie_store, steady_adds_reuse_the_memory_of_the_last_flush_and_an_idle_store_frees_it) {
+    int64_t entry = 0;
+    uint64_t taken = 0;
+    fixture->body_size = 32 << 10;
+    fixture->options.write_cache_bytes = 8 << 20;
+    fixture_open(fixture);
+    const struct rt_slab_pool *pool = rt_loop_slabs(rt_machine_loop(fixture_machine(fixture), 0));
+    for (unsigned round = 0; round < 3; round++) {
+        for (unsigned step = 0; step < 8; step++, entry += 4) {
+            fixture_put_range(fixture, 7, entry, entry + 3);
+            rt_sim_run_for(fixture->world.sim, 250 * RT_NS_PER_MS);
+        }
+        cr_assert_eq(fixture_flush(fixture), RT_OK);
+        if (round == 0) taken = rt_slab_pool_stats(pool).taken;
+    }
+    cr_assert_eq(rt_slab_pool_stats(pool).taken, taken);
+    rt_sim_run_for(fixture->world.sim, 3 * RT_NS_PER_S);
+    cr_assert_eq(rt_slab_pool_stats(pool).in_use_bytes, 0);
+}

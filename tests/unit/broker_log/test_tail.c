@@ -1,5 +1,6 @@
 // The cache of the newest entries refers to received memory or copies from it.
 #include <criterion/criterion.h>
+#include <string.h>
 
 #include "broker/storage/log/managed_internal.h"
 
@@ -83,5 +84,34 @@ Test(managed_tail, large_entries_that_nobody_reads_leave_the_memory_to_others) {
     (void)slab_put(12);
     cr_expect_eq(all.bytes, all.bytes_max / 16);
     managed_tail_fini(&tail);
+    rt_slab_pool_free(pool);
+}
+
+Test(managed_tail, copies_of_a_busy_topic_share_slabs_and_stay_intact) {
+    enum { SIZE = 1100, COUNT = 3000 };
+    static struct managed_tails all = {.bytes_max = 64 << 20};
+    pool = rt_slab_pool_new(0);
+    tail = (struct managed_tail){.all = &all, .bytes_max = 1 << 20};
+    for (uint64_t ordinal = 1; ordinal <= COUNT; ordinal++) {
+        // Now and then an entry is empty, or fills its own slab and so is not copied.
+        size_t size = ordinal % 500 == 1 ? 0 : SIZE;
+        struct rt_slab *slab = rt_slab_get(pool, ordinal % 500 == 9 ? SIZE : RT_SLAB_64K, NULL);
+        memset(slab->data, (uint8_t)ordinal, size);
+        const struct managed_entry entry = {.ordinal = ordinal,
+                                            .payload = {slab, slab->data, size}};
+        managed_tail_put(&tail, &entry, pool);
+        rt_slab_drop(slab);
+    }
+    cr_expect_gt(tail.count, 900);
+    cr_expect_lt(all.bytes, tail.bytes + tail.bytes / 4);
+    for (uint64_t ordinal = COUNT; managed_tail_find(&tail, ordinal); ordinal--) {
+        const struct rt_slice payload = managed_tail_find(&tail, ordinal)->payload;
+        cr_assert_eq(payload.size, ordinal % 500 == 1 ? 0 : SIZE);
+        size_t same = 0;
+        while (same < payload.size && payload.data[same] == (uint8_t)ordinal) same++;
+        cr_assert_eq(same, payload.size);
+    }
+    managed_tail_fini(&tail);
+    cr_expect_eq(all.bytes, 0);
     rt_slab_pool_free(pool);
 }

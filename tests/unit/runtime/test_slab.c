@@ -2,6 +2,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "runtime/huge_memory.h"
 #include "runtime/loop_internal.h"
 #include "tests/lib/hand_machine.h"
 
@@ -310,4 +311,25 @@ Test(runtime_slab, a_task_can_wait_for_a_budget_repeatedly) {
         cr_assert_eq(woken, round);
     }
     hand_machine_fini(&hand);
+}
+
+// Whether the slabs are mapped or come from the heap depends on the kernel's settings.
+Test(runtime_slab, a_slab_for_huge_pages_is_charged_and_freed_like_any_other) {
+    static const size_t sizes[] = {1000, 1 << 20, RT_HUGE_PAGE - sizeof(struct rt_slab),
+                                   2 * (size_t)RT_HUGE_PAGE + 1};
+    struct rt_slab_pool *pool = rt_slab_pool_new(0);
+    struct rt_budget budget;
+    rt_budget_init(&budget, "test", 1 << 20);
+    for (unsigned i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        struct rt_slab *slab = rt_slab_get_huge(pool, sizes[i], &budget);
+        cr_assert_geq(slab->capacity, sizes[i]);
+        memset(slab->data, 1, slab->capacity);
+        cr_assert_eq(rt_budget_used(&budget), rt_slab_charge_size(sizes[i]));
+        if (rt_huge_mapped_bytes()) cr_assert_eq((uintptr_t)slab % RT_HUGE_PAGE, 0);
+        rt_slab_drop(slab);
+        cr_assert_eq(rt_budget_used(&budget), 0);
+        cr_assert_eq(rt_huge_mapped_bytes(), 0);
+    }
+    cr_assert_eq(rt_slab_pool_stats(pool).free_bytes, 0);
+    rt_slab_pool_free(pool);
 }
