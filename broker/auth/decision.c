@@ -102,7 +102,7 @@ static struct rt_bytes namespace_of(const struct broker_access_request *access_r
 }
 
 static bool reads_topic(const struct broker_access_request *access_request) {
-    const enum broker_operation operation = access_request->access_query.operation;
+    const enum broker_operation operation = access_request->query.operation;
     return access_request->topic && access_request->topic->is_persistent &&
            (operation ? operation == BROKER_OP_READ : access_request->action == BROKER_CONSUME);
 }
@@ -141,11 +141,11 @@ struct broker_ruling broker_origins_ruling(const struct broker_authority *by, st
                                            const struct broker_subject *client,
                                            const struct broker_access_request *access_request) {
     const struct broker_ruling silent = {0}, unknown = {.verdict = BROKER_RULES_UNKNOWN};
-    const bool sees_letters = access_request->asks_only_denials &&
-                              access_request->access_query.resource == BROKER_ON_TOPIC;
+    const bool sees_letters =
+        access_request->asks_only_denials && access_request->query.resource == BROKER_ON_TOPIC;
     const struct broker_origins *origins = NULL;
     char room[BROKER_PRINCIPAL_SIZE_MAX];
-    if (!reads_topic(access_request) || access_request->access_query.resource > BROKER_ON_TOPIC)
+    if (!reads_topic(access_request) || access_request->query.resource > BROKER_ON_TOPIC)
         return silent;
     const rt_err err = broker_origins_find(by->tables, access_request->topic, &origins);
     if ((!err && !origins) ||
@@ -241,13 +241,13 @@ static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *
 static struct broker_decision grants_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role,
                                             const struct broker_access_request *access_request) {
-    const enum broker_resource resource = access_request->access_query.resource;
+    const enum broker_resource resource = access_request->query.resource;
     struct broker_ruling claim = {0};
     if (!broker_grants_allow(asking->tenant, asking->space, role, access_request))
         return decision_of(RT_EACCESS, BROKER_BY_NOTHING, claim);
     if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
         claim = broker_rule_index_claim(by->index, namespace_of(access_request),
-                                        &access_request->access_query);
+                                        &access_request->query);
     if (claim.verdict == BROKER_RULES_UNKNOWN)
         return decision_of(RT_EUNREACHABLE, BROKER_BY_NOTHING, claim);
     return claim.rule ? decision_of(RT_EACCESS, BROKER_BY_CLAIM, claim)
@@ -284,8 +284,7 @@ static struct broker_decision rights_decide(const struct broker_authority *by,
     const bool creates = access_request.action == BROKER_PRODUCE && subscription.size;
     if (creates) access_request.subscription.size = 0;
     const struct broker_decision first = request_decide(by, asking, role, &access_request);
-    if (first.err || !subscription.size ||
-        access_request.access_query.resource != BROKER_ON_DEFAULT)
+    if (first.err || !subscription.size || access_request.query.resource != BROKER_ON_DEFAULT)
         return first;
     access_request.action = BROKER_CONSUME;
     access_request.subscription = subscription;
@@ -293,7 +292,7 @@ static struct broker_decision rights_decide(const struct broker_authority *by,
         creates ? request_decide(by, asking, role, &access_request) : first;
     struct rt_bytes group = subscription;
     if (!next.err && broker_share_prefix_strip(&group)) {
-        access_request.access_query = (struct broker_request){
+        access_request.query = (struct broker_request){
             .resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ, .name = group};
         next = request_decide(by, asking, role, &access_request);
     }
@@ -311,7 +310,7 @@ static rt_err owner_check(const struct broker_authority *by, const struct broker
     const struct broker_access_request of_name = {.action = asking->access_request->action,
                                                   .space = owned->space,
                                                   .accepts_any_topic = true,
-                                                  .access_query = owned->access_query};
+                                                  .query = owned->query};
     const struct broker_ruling ruling =
         role_ruling(by, rt_bytes_of(role), asking->lists.host, &of_name);
     if (ruling.verdict == BROKER_RULES_ALLOW) return RT_OK;
@@ -326,14 +325,14 @@ static rt_err group_owners_check(const struct broker_authority *by,
     struct broker_owned owned = {
         .kind = BROKER_OWNED_KAFKA_GROUP,
         .space = namespace_of(asking->access_request),
-        .access_query = {.resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ}};
+        .query = {.resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ}};
     const struct broker_table *table = NULL;
     const struct broker_entry *entry;
     rt_err err = broker_tables_get(by->tables, BROKER_TABLE_OWNERS, owned.space, &table);
     for (struct rt_bytes key = {0}; !err && !(err = broker_table_next(table, key, &entry));) {
         key = entry->key;
         owned.kind = key.data[0];
-        owned.name = owned.access_query.name = rt_bytes_skip(key, 1);
+        owned.name = owned.query.name = rt_bytes_skip(key, 1);
         if (owned.kind == BROKER_OWNED_KAFKA_GROUP || owned.kind == BROKER_OWNED_ROCKETMQ_GROUP)
             err = owner_check(by, asking, role, &owned);
     }

@@ -119,7 +119,7 @@ bool broker_grants_name_administrator(const json_t *tenant, const char *role) {
 
 bool broker_grants_admit(const json_t *space, const char *role,
                          const struct broker_access_request *request) {
-    if (request->action != BROKER_CONSUME || request->access_query.resource != BROKER_ON_DEFAULT ||
+    if (request->action != BROKER_CONSUME || request->query.resource != BROKER_ON_DEFAULT ||
         (request->topic && broker_half_role_of(request->topic, NULL) != BROKER_HALF_NONE))
         return true;
     return may_subscribe(space, json_object_get(space, "auth_policies"), role, request);

@@ -31,7 +31,7 @@ struct broker_access_request {
     // Without `topic`: the permission on any one topic of the namespace is enough.
     bool accepts_any_topic;
     // What rules are asked. The members above say what a grant has to give.
-    struct broker_request access_query;
+    struct broker_request query;
     bool asks_only_denials;  // it is permitted unless a rule denies it
 };
 

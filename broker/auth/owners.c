@@ -27,7 +27,7 @@ static bool owned_from_subscription(struct broker_owned *owned, struct rt_bytes 
     if (!is_of_rocketmq && !rt_bytes_strip(&name, BROKER_SHARE_GROUP_PREFIX) &&
         !rt_bytes_strip(&name, broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA)->prefix))
         return false;
-    owned->access_query = (struct broker_request){
+    owned->query = (struct broker_request){
         .resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ, .name = name};
     return owned_from_group(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
 }
@@ -41,30 +41,30 @@ static bool owned_from_staging(struct broker_owned *owned, const struct broker_n
     const size_t group_size = (size_t)(target.data - group) - 1;
     owned->kind = BROKER_OWNED_STAGING;
     owned->name = RT_BYTES(group, group_size + 1 + target.size);
-    owned->access_query = (struct broker_request){.resource = BROKER_ON_TRANSACTIONAL_ID,
-                                                  .operation = BROKER_OP_WRITE,
-                                                  .name = RT_BYTES(group, group_size)};
+    owned->query = (struct broker_request){.resource = BROKER_ON_TRANSACTIONAL_ID,
+                                           .operation = BROKER_OP_WRITE,
+                                           .name = RT_BYTES(group, group_size)};
     return owned->name.size <= BROKER_OWNED_NAME_MAX;
 }
 
 bool broker_owned_of(const struct broker_access_request *access_request,
                      struct broker_owned *owned) {
-    const struct broker_request *access_query = &access_request->access_query;
+    const struct broker_request *query = &access_request->query;
     *owned = (struct broker_owned){.kind = BROKER_OWNED_TRANSACTIONAL_ID,
                                    .space = access_request->topic
                                                 ? broker_name_namespace(access_request->topic)
                                                 : access_request->space,
-                                   .name = access_query->name,
-                                   .access_query = *access_query};
-    if (access_query->resource == BROKER_ON_TRANSACTIONAL_ID) return true;
-    if (access_query->resource == BROKER_ON_GROUP)
+                                   .name = query->name,
+                                   .query = *query};
+    if (query->resource == BROKER_ON_TRANSACTIONAL_ID) return true;
+    if (query->resource == BROKER_ON_GROUP)
         return owned_from_group(
-            owned, rt_bytes_equal(access_query->client, RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ)),
-            access_query->name);
+            owned, rt_bytes_equal(query->client, RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ)),
+            query->name);
     if (access_request->action != BROKER_PRODUCE && access_request->action != BROKER_CONSUME)
         return false;
     if (access_request->topic && owned_from_staging(owned, access_request->topic)) return true;
-    return access_query->resource == BROKER_ON_DEFAULT &&
+    return query->resource == BROKER_ON_DEFAULT &&
            owned_from_subscription(owned, access_request->subscription);
 }
 
@@ -75,14 +75,12 @@ bool broker_group_description_access(const struct broker_name *topic, struct rt_
     struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
     (void)owned_from_subscription(&owned,
                                   subscription);  // a group that can have no owner counts too
-    if (owned.access_query.resource != BROKER_ON_GROUP) return false;
-    *access_request = (struct broker_access_request){.action = BROKER_CONSUME,
-                                                     .topic = topic,
-                                                     .subscription = owned.name,
-                                                     .access_query = owned.access_query};
-    access_request->access_query.operation = BROKER_OP_DESCRIBE;
+    if (owned.query.resource != BROKER_ON_GROUP) return false;
+    *access_request = (struct broker_access_request){
+        .action = BROKER_CONSUME, .topic = topic, .subscription = owned.name, .query = owned.query};
+    access_request->query.operation = BROKER_OP_DESCRIBE;
     if (owned.kind == BROKER_OWNED_ROCKETMQ_GROUP)
-        access_request->access_query.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
+        access_request->query.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
     return true;
 }
 
@@ -159,9 +157,9 @@ void broker_owner_print(const struct broker_tables *tables, const struct broker_
             (int)owner->role.size, (const char *)owner->role.data, (int)owner->cluster.size,
             (const char *)owner->cluster.data);
     rt_buf_print(out, ". Choose another name, or give each role that uses it an ACL for %s",
-                 owned->access_query.resource == BROKER_ON_GROUP ? "Read on the Group"
-                                                                 : "Write on the TransactionalId");
-    if (owned->access_query.operation == BROKER_OP_DESCRIBE)
+                 owned->query.resource == BROKER_ON_GROUP ? "Read on the Group"
+                                                          : "Write on the TransactionalId");
+    if (owned->query.operation == BROKER_OP_DESCRIBE)
         rt_buf_print(out,
                      ". A role that only monitors needs just an ACL for Describe on it, or on *");
 }

@@ -29,7 +29,7 @@ enum { BROKER_OWNED_NAME_MAX = 512, BROKER_OWNED_KEY_MAX = 1 + BROKER_OWNED_NAME
 struct broker_owned {
     enum broker_owned_kind kind;
     struct rt_bytes space, name;
-    struct broker_request access_query;  // An ACL that allows it opens the name to its principal.
+    struct broker_request query;  // An ACL that allows it opens the name to its principal.
 };
 
 struct broker_name_owner {

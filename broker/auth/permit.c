@@ -24,15 +24,15 @@ rt_err broker_auth_record_parse(struct rt_bytes data, json_t **record) {
 // THE AUDIT LOG
 
 static void resource_print(const struct broker_access_request *access_request, struct rt_buf *out) {
-    const struct broker_request *access_query = &access_request->access_query;
-    if (access_query->resource <= BROKER_ON_TOPIC)
+    const struct broker_request *query = &access_request->query;
+    if (query->resource <= BROKER_ON_TOPIC)
         return rt_buf_append(out, access_request->topic ? access_request->topic->full
                                                         : access_request->space);
-    rt_buf_print(out, "%s ", broker_resource_name(access_query->resource));
-    rt_buf_append(out, access_query->name);
-    if (access_query->key.size) rt_buf_print(out, " ");
-    rt_buf_append(out, access_query->key);
-    rt_buf_print(out, access_query->name.size || access_query->key.size ? " in " : "of ");
+    rt_buf_print(out, "%s ", broker_resource_name(query->resource));
+    rt_buf_append(out, query->name);
+    if (query->key.size) rt_buf_print(out, " ");
+    rt_buf_append(out, query->key);
+    rt_buf_print(out, query->name.size || query->key.size ? " in " : "of ");
     rt_buf_append(out, access_request->topic ? broker_name_namespace(access_request->topic)
                                              : access_request->space);
 }
@@ -41,7 +41,7 @@ void broker_auth_audit_denial(const struct broker_auth *auth, const struct broke
                               const struct broker_decision *decision, const char *protocol) {
     const struct broker_authority by = broker_auth_authority(auth);
     const struct broker_access_request *access_request = asking->access_request;
-    const enum broker_operation operation = access_request->access_query.operation;
+    const enum broker_operation operation = access_request->query.operation;
     const struct rt_bytes tenant = access_request->topic ? access_request->topic->tenant
                                                          : broker_tenant_of(access_request->space);
     struct rt_buf resource = {0}, detail = {0};

@@ -110,21 +110,20 @@ static json_t *claimers_ensure(struct broker_rule_index *index, struct rt_bytes 
 }
 
 static struct broker_ruling set_search(json_t *set, const struct broker_table *table,
-                                       const struct broker_request *access_query) {
+                                       const struct broker_request *query) {
     for (void *at = json_object_iter(set); at; at = json_object_iter_next(set, at)) {
         const struct broker_entry *entry = NULL;
         rt_err err = broker_table_find(table, rt_bytes_of(json_object_iter_key(at)), &entry);
         if (err && err != RT_ENOTFOUND)
             return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
-        const struct broker_rule *rule =
-            err ? NULL : broker_rules_claim(entry->value, access_query);
+        const struct broker_rule *rule = err ? NULL : broker_rules_claim(entry->value, query);
         if (rule) return (struct broker_ruling){BROKER_RULES_ALLOW, entry->value, rule};
     }
     return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
 }
 
 struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
-                                             const struct broker_request *access_query) {
+                                             const struct broker_request *query) {
     const struct broker_table *table = NULL;
     char key[KEY_SIZE];
     rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
@@ -132,9 +131,9 @@ struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, st
     const json_t *claimers = err ? NULL : claimers_ensure(index, space);
     if (!claimers) return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
     const struct broker_ruling ruling =
-        set_search(json_object_get(claimers, key_of(access_query->name, key)), table, access_query);
+        set_search(json_object_get(claimers, key_of(query->name, key)), table, query);
     if (ruling.verdict != BROKER_RULES_SILENT) return ruling;
-    return set_search(json_object_get(claimers, PREFIXES_KEY), table, access_query);
+    return set_search(json_object_get(claimers, PREFIXES_KEY), table, query);
 }
 
 // Builds the set of principals that have a Deny. Rules that cannot be read may deny anything to any

@@ -47,12 +47,11 @@ static void on_users(struct broker_remote_call *call, const struct broker_refusa
     broker_user_mirror_answer(&host->users, RT_EUNREACHABLE, refusal->why, answer);
 }
 
-static void users_query(struct broker_user_mirror *users, const char *access_query) {
+static void users_query(struct broker_user_mirror *users, const char *query) {
     struct mqtt_host *host = rt_container_of(users, struct mqtt_host, users);
     const struct mqtt_caller *caller = &host->loops[0].brokers.caller;
-    host->users_call = (struct broker_remote_call){.handler = BROKER_USER_MIRROR_HANDLER,
-                                                   .bytes = rt_bytes_of(access_query),
-                                                   .done = on_users};
+    host->users_call = (struct broker_remote_call){
+        .handler = BROKER_USER_MIRROR_HANDLER, .bytes = rt_bytes_of(query), .done = on_users};
     caller->start(caller, 0, &host->users_call);
 }
 

@@ -5,7 +5,7 @@
 
 enum { REQUEST_MS = 2000, BROKERS_MAX = 1000, URL_SIZE = PROXY_TARGET_SIZE + 16 };
 
-struct access_query {
+struct query {
     struct rt_list link;
     struct proxy_discovery *discovery;
     struct rt_http_client http;
@@ -18,27 +18,27 @@ static void discovery_end(struct proxy_discovery *discovery) {
     discovery->done(discovery, discovery->err);
 }
 
-static rt_err reply_parse(struct access_query *access_query) {
-    const struct rt_http_response *response = &access_query->http.response;
+static rt_err reply_parse(struct query *query) {
+    const struct rt_http_response *response = &query->http.response;
     json_t *answer = NULL;
     if (response->status == 401 || response->status == 403) return RT_EACCESS;
     if (response->status != 200 || rt_json_parse(rt_buf_bytes(&response->body), &answer, NULL))
         return RT_EPROTO;
-    bool is_valid = access_query->parse(access_query->discovery, answer);
+    bool is_valid = query->parse(query->discovery, answer);
     json_decref(answer);
     return is_valid ? RT_OK : RT_EPROTO;
 }
 
 static void on_reply(struct rt_http_client *http, rt_err err) {
-    struct access_query *access_query = rt_container_of(http, struct access_query, http);
-    struct proxy_discovery *discovery = access_query->discovery;
-    if (!err) err = discovery->err == RT_ECANCELED ? RT_ECANCELED : reply_parse(access_query);
+    struct query *query = rt_container_of(http, struct query, http);
+    struct proxy_discovery *discovery = query->discovery;
+    if (!err) err = discovery->err == RT_ECANCELED ? RT_ECANCELED : reply_parse(query);
     if (err)
         rt_log_debug("proxy", "census failed server=%s err=%s", http->address, rt_err_name(err));
     if (!discovery->err) discovery->err = err;
     rt_http_response_fini(&http->response);
-    rt_list_remove(&access_query->link);
-    rt_free(access_query);
+    rt_list_remove(&query->link);
+    rt_free(query);
     if (rt_list_is_empty(&discovery->requests)) discovery_end(discovery);
 }
 
@@ -53,12 +53,12 @@ static void ask(struct proxy_discovery *discovery, const char *url, const char *
                                                    .first_host =
                                                        rt_random_u64(rt_loop_random(shard->loop)),
                                                    .timeout_ms = REQUEST_MS};
-    struct access_query *access_query = RT_NEW(struct access_query);
-    access_query->discovery = discovery;
-    access_query->parse = parse;
-    access_query->http.done = on_reply;
-    rt_list_push_back(&discovery->requests, &access_query->link);
-    rt_http_client_start(&access_query->http, shard->loop, &request);
+    struct query *query = RT_NEW(struct query);
+    query->discovery = discovery;
+    query->parse = parse;
+    query->http.done = on_reply;
+    rt_list_push_back(&discovery->requests, &query->link);
+    rt_http_client_start(&query->http, shard->loop, &request);
 }
 
 static bool url_report(struct proxy_discovery *discovery, const json_t *url) {
@@ -131,5 +131,5 @@ void proxy_discovery_start(struct proxy_discovery *discovery, struct proxy_shard
 void proxy_discovery_cancel(struct proxy_discovery *discovery) {
     discovery->err = RT_ECANCELED;
     rt_list_each (node, &discovery->requests)
-        rt_http_client_cancel(&rt_container_of(node, struct access_query, link)->http);
+        rt_http_client_cancel(&rt_container_of(node, struct query, link)->http);
 }

@@ -44,10 +44,10 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
     rt_buf_fini(&headers);
 }
 
-static void query_send(struct broker_user_mirror *mirror, const char *access_query) {
+static void query_send(struct broker_user_mirror *mirror, const char *query) {
     struct proxy_users *self = rt_container_of(mirror, struct proxy_users, mirror);
     rt_buf_clear(&self->target);
-    rt_buf_print(&self->target, BROKER_USER_MIRROR_PATH "?buckets=%s%c", access_query, 0);
+    rt_buf_print(&self->target, BROKER_USER_MIRROR_PATH "?buckets=%s%c", query, 0);
     client_credentials_get(self->shard->credentials, &self->credentials, on_credentials);
 }
 

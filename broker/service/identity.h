@@ -134,7 +134,7 @@ struct broker_access {
     bool accepts_any_topic;  // the permission on any one topic of `space` is enough
     // The request that is put to the rules (broker/auth/rules/request.h). The members above say
     // what a grant has to give if no rule decides.
-    struct broker_request access_query;
+    struct broker_request query;
     bool asks_only_denials;  // it is permitted unless a rule denies it, as for a copy of messages
     bool is_quiet;           // a refusal is no denial for the audit log, as when a list is filtered
 };

@@ -95,8 +95,8 @@ static void stores_close(struct check *self) {
 
 static void next_manifest_load(struct check *self);
 
-static void on_damage(struct backup_verify *verify_start, const char *key, const char *reason) {
-    (void)verify_start;
+static void on_damage(struct backup_verify *verify, const char *key, const char *reason) {
+    (void)verify;
     printf("%s: %s\n", key, reason);
 }
 
@@ -107,21 +107,21 @@ static void progress_fire(struct rt_timer *timer) {
     rt_timer_after(timer, PROGRESS_S * RT_NS_PER_S);
 }
 
-static void on_verified(struct backup_verify *verify_start, rt_err err) {
-    struct check *self = rt_container_of(verify_start, struct check, verify);
+static void on_verified(struct backup_verify *verify, rt_err err) {
+    struct check *self = rt_container_of(verify, struct check, verify);
     char time[RT_TIME_TEXT_SIZE];
-    const char *name = rt_arena_print(&self->arena, "the backup of %s of cluster %s",
-                                      rt_time_print(verify_start->manifest->cut_ms, time),
-                                      verify_start->manifest->instance);
+    const char *name =
+        rt_arena_print(&self->arena, "the backup of %s of cluster %s",
+                       rt_time_print(verify->manifest->cut_ms, time), verify->manifest->instance);
     rt_timer_cancel(&self->progress);
     if (!err)
         printf("%s is whole: %zu ledgers, %" PRIu64 " entries, %s, %" PRIu64 " metadata records\n",
-               name, verify_start->manifest->ledger_count, verify_start->entries,
-               size_text(self, verify_start->checked_bytes), verify_start->nodes);
+               name, verify->manifest->ledger_count, verify->entries,
+               size_text(self, verify->checked_bytes), verify->nodes);
     fflush(stdout);
     if (err)
-        complain(self, rt_arena_print(&self->arena, "%s: %s%s", name, verify_start->why.text,
-                                      verify_start->damaged_objects
+        complain(self, rt_arena_print(&self->arena, "%s: %s%s", name, verify->why.text,
+                                      verify->damaged_objects
                                           ? "; delete them, and the next backup is whole"
                                           : ""));
     next_manifest_load(self);

@@ -204,9 +204,9 @@ static bool is_placed(const struct keeper_view *view, const json_t *pod, server_
            name_of(view, keeper_text(pod, "metadata", "name", NULL), name);
 }
 
-static rt_err racks_write(struct keeper_view *view, const json_t *objects_list,
-                          server_name_fn *name_of, uint32_t *written, struct rt_why *why) {
-    const json_t *pods = json_object_get(objects_list, "items");
+static rt_err racks_write(struct keeper_view *view, const json_t *list, server_name_fn *name_of,
+                          uint32_t *written, struct rt_why *why) {
+    const json_t *pods = json_object_get(list, "items");
     char name[KEEPER_PATH_SIZE], zone[KEEPER_NODE_SIZE];
     uint32_t sum = 1;
     rt_err err = RT_OK;

@@ -55,8 +55,8 @@ struct ending {
     bool commits;
 };
 
-static void on_ended(struct client_call *end_now, client_result result, const char *why) {
-    blocking_end(&rt_container_of(end_now, struct ending, end)->call, result, why);
+static void on_ended(struct client_call *end, client_result result, const char *why) {
+    blocking_end(&rt_container_of(end, struct ending, end)->call, result, why);
 }
 
 static void end_on_loop(struct rt_task *task) {

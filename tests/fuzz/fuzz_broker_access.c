@@ -59,7 +59,7 @@ static void requests_ask(const struct broker_rules *rules) {
             .action = BROKER_CONSUME,
             .topic = i % 2 ? &topic : NULL,
             .accepts_any_topic = true,
-            .access_query = {.resource = i / 2, .operation = BROKER_OP_READ, .name = topic.local}};
+            .query = {.resource = i / 2, .operation = BROKER_OP_READ, .name = topic.local}};
         const struct broker_ruling ruling = broker_rules_ask(&subject, &request);
         assert(ruling.rule || ruling.verdict == BROKER_RULES_SILENT ||
                ruling.verdict == BROKER_RULES_OMIT);

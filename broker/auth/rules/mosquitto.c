@@ -19,8 +19,8 @@ rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, struct r
 // Matches a name against a pattern without expanding it, since the user name and client id to
 // substitute have no wildcards.
 static bool pattern_matches(struct rt_bytes pattern, struct rt_bytes user,
-                            const struct broker_request *access_query) {
-    struct rt_bytes name = access_query->name;
+                            const struct broker_request *query) {
+    struct rt_bytes name = query->name;
     if (rt_bytes_starts_with(name, RT_BYTES_LITERAL("$")) && strchr("+#", pattern.data[0]))
         return false;
     while (pattern.size) {
@@ -32,7 +32,7 @@ static bool pattern_matches(struct rt_bytes pattern, struct rt_bytes user,
             const uint8_t *slash = name.size ? memchr(name.data, '/', name.size) : NULL;
             text = RT_BYTES(name.data, slash ? (size_t)(slash - name.data) : name.size);
         } else if (rt_bytes_starts_with(pattern, USER) || rt_bytes_starts_with(pattern, CLIENT)) {
-            text = pattern.data[1] == 'u' ? user : access_query->client;
+            text = pattern.data[1] == 'u' ? user : query->client;
             taken = USER.size;
             if (!text.size) return false;
         }
@@ -46,35 +46,33 @@ static bool pattern_matches(struct rt_bytes pattern, struct rt_bytes user,
 // Returns whether the line matches the requested name. For a client with a wildcard in its user
 // name or id, every denying pattern matches and no allowing one does.
 static bool line_matches(const struct broker_mosquitto_line *line, bool is_pattern,
-                         const struct broker_subject *subject,
-                         const struct broker_request *access_query) {
+                         const struct broker_subject *subject, const struct broker_request *query) {
     if (!line->topic.size) return true;
-    if (!is_pattern) return proto_mqtt_filter_matches(line->topic, access_query->name);
-    if (proto_mqtt_has_wildcard(subject->role) || proto_mqtt_has_wildcard(access_query->client))
+    if (!is_pattern) return proto_mqtt_filter_matches(line->topic, query->name);
+    if (proto_mqtt_has_wildcard(subject->role) || proto_mqtt_has_wildcard(query->client))
         return line->access == BROKER_MOSQUITTO_DENY;
-    return pattern_matches(line->topic, subject->role, access_query);
+    return pattern_matches(line->topic, subject->role, query);
 }
 
 // A client with any line may connect, and subscribe to any filter: each message is checked later.
 static bool line_applies(const struct broker_mosquitto_line *line, bool is_pattern,
-                         const struct broker_subject *subject,
-                         const struct broker_request *access_query, enum broker_verdict *verdict) {
+                         const struct broker_subject *subject, const struct broker_request *query,
+                         enum broker_verdict *verdict) {
     const bool denies = line->access == BROKER_MOSQUITTO_DENY;
-    const bool writes = access_query->operation == BROKER_OP_WRITE;
-    if (!writes && access_query->operation != BROKER_OP_READ) {
+    const bool writes = query->operation == BROKER_OP_WRITE;
+    if (!writes && query->operation != BROKER_OP_READ) {
         *verdict = denies && !line->topic.size ? BROKER_RULES_DENY : BROKER_RULES_ALLOW;
         return true;
     }
     *verdict = denies ? BROKER_RULES_DENY : BROKER_RULES_ALLOW;
     return (denies || line->access & (writes ? BROKER_MOSQUITTO_WRITE : BROKER_MOSQUITTO_READ)) &&
-           line_matches(line, is_pattern, subject, access_query);
+           line_matches(line, is_pattern, subject, query);
 }
 
 // Applies the lines to `ruling`. A denial always replaces it; a permission does so only if it has
 // no rule yet.
 static void lines_evaluate(const struct broker_rules *rules, const struct broker_subject *subject,
-                           const struct broker_request *access_query,
-                           struct broker_ruling *ruling) {
+                           const struct broker_request *query, struct broker_ruling *ruling) {
     if (!rules) return;
     const struct broker_rule_list *lines = &rules->of[BROKER_RULE_MOSQUITTO];
     const bool is_pattern = rules == subject->everybody;
@@ -83,16 +81,16 @@ static void lines_evaluate(const struct broker_rules *rules, const struct broker
         const struct broker_rule *rule = &lines->items[i];
         enum broker_verdict verdict;
         if (ruling->rule && rule->line.access != BROKER_MOSQUITTO_DENY) continue;
-        if (line_applies(&rule->line, is_pattern, subject, access_query, &verdict))
+        if (line_applies(&rule->line, is_pattern, subject, query, &verdict))
             *ruling = (struct broker_ruling){verdict, rules, rule};
     }
 }
 
 struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,
-                                          const struct broker_request *access_query) {
+                                          const struct broker_request *query) {
     struct broker_ruling ruling = {.verdict = BROKER_RULES_SILENT};
-    lines_evaluate(subject->own, subject, access_query, &ruling);
-    lines_evaluate(subject->anonymous, subject, access_query, &ruling);
-    if (!ruling.rule) lines_evaluate(subject->everybody, subject, access_query, &ruling);
+    lines_evaluate(subject->own, subject, query, &ruling);
+    lines_evaluate(subject->anonymous, subject, query, &ruling);
+    if (!ruling.rule) lines_evaluate(subject->everybody, subject, query, &ruling);
     return ruling;
 }

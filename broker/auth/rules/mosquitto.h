@@ -9,6 +9,6 @@ rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, struct r
 
 // Evaluates Mosquitto's rules for a request with BROKER_ON_MQTT.
 struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,
-                                          const struct broker_request *access_query);
+                                          const struct broker_request *query);
 
 #endif

@@ -131,36 +131,34 @@ static struct broker_ruling permission_find(const struct broker_subject *subject
     return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
 }
 
-static bool permits(const struct broker_ruling *found, const struct broker_request *access_query,
+static bool permits(const struct broker_ruling *found, const struct broker_request *query,
                     struct rt_bytes name) {
     const struct broker_rabbitmq_permission *permission = &found->rule->permission;
-    size_t right = access_query->operation == BROKER_OP_WRITE ? WRITE : READ;
-    if (access_query->operation == BROKER_OP_CONFIGURE && !permission->is_of_topics)
+    size_t right = query->operation == BROKER_OP_WRITE ? WRITE : READ;
+    if (query->operation == BROKER_OP_CONFIGURE && !permission->is_of_topics)
         right = CONFIGURE;
-    else if (access_query->operation != BROKER_OP_WRITE &&
-             access_query->operation != BROKER_OP_READ)
+    else if (query->operation != BROKER_OP_WRITE && query->operation != BROKER_OP_READ)
         return false;
     if (is_everything(expression_of(permission, right))) return true;
     if (name.size > NAME_SIZE_MAX) return false;
     if (permission->compiled->searches[right])
         return rt_pattern_matches(permission->compiled->searches[right], name);
-    struct rt_pattern *search = search_new(permission, right, rt_bytes_of(found->of->principal),
-                                           access_query->client, NULL);
+    struct rt_pattern *search =
+        search_new(permission, right, rt_bytes_of(found->of->principal), query->client, NULL);
     bool matches = search && rt_pattern_matches(search, name);
     rt_pattern_free(search);
     return matches;
 }
 
 struct broker_ruling broker_rabbitmq_ask(const struct broker_subject *subject,
-                                         const struct broker_request *access_query) {
-    const bool is_of_key = access_query->resource == BROKER_ON_ROUTING_KEY;
-    struct broker_ruling ruling = permission_find(subject, is_of_key ? &access_query->name : NULL);
-    struct rt_bytes name = is_of_key ? access_query->key : access_query->name;
+                                         const struct broker_request *query) {
+    const bool is_of_key = query->resource == BROKER_ON_ROUTING_KEY;
+    struct broker_ruling ruling = permission_find(subject, is_of_key ? &query->name : NULL);
+    struct rt_bytes name = is_of_key ? query->key : query->name;
     // An exchange without a topic permission has no limit on its keys.
     if (!ruling.rule) return is_of_key ? permission_find(subject, NULL) : ruling;
-    if (access_query->resource == BROKER_ON_EXCHANGE && !name.size)
-        name = RT_BYTES_LITERAL("amq.default");
-    if (access_query->resource != BROKER_ON_VHOST && !permits(&ruling, access_query, name))
+    if (query->resource == BROKER_ON_EXCHANGE && !name.size) name = RT_BYTES_LITERAL("amq.default");
+    if (query->resource != BROKER_ON_VHOST && !permits(&ruling, query, name))
         ruling.verdict = BROKER_RULES_OMIT;
     return ruling;
 }

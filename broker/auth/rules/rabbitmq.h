@@ -12,6 +12,6 @@ void broker_rabbitmq_free(struct broker_rabbitmq_permission *permission);  // al
 
 // Evaluates RabbitMQ's permissions for a request on a vhost, a queue, an exchange or a routing key.
 struct broker_ruling broker_rabbitmq_ask(const struct broker_subject *subject,
-                                         const struct broker_request *access_query);
+                                         const struct broker_request *query);
 
 #endif

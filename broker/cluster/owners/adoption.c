@@ -54,7 +54,7 @@ static bool is_our_turn(struct broker_adoption *self) {
 }
 
 static void owner_request(struct broker_adoption *self, bool takes,
-                          void (*done)(struct broker_ask *owner_request, rt_err err)) {
+                          void (*done)(struct broker_ask *ask, rt_err err)) {
     self->ask = (struct broker_ask){.space = self->spaces[self->space - 1],
                                     .hash = self->orphans[self->orphan - 1].low,
                                     .only_looks = !takes,
@@ -63,10 +63,10 @@ static void owner_request(struct broker_adoption *self, bool takes,
     broker_owners_ask(self->owners, self->owners->loop, &self->ask);
 }
 
-static void on_adopted(struct broker_ask *owner_request, rt_err err) {
+static void on_adopted(struct broker_ask *ask, rt_err err) {
     (void)err;  // another broker may have taken it first
-    rt_arena_fini(&owner_request->arena);
-    orphan_next(rt_container_of(owner_request, struct broker_adoption, ask));
+    rt_arena_fini(&ask->arena);
+    orphan_next(rt_container_of(ask, struct broker_adoption, ask));
 }
 
 static void on_owner_known(struct broker_ask *done, rt_err err) {

@@ -239,9 +239,9 @@ static bool is_ours(const struct broker_owners *owners, const struct meta_record
 static bool is_own_old_record(const struct broker_claim *claim, const struct meta_record_op *read) {
     struct rt_arena arena = {0};
     const struct owned *owned = rt_container_of(claim, struct owned, claim);
-    bool is_own_old_record = is_ours(owned->owners, read, &arena);
+    bool is_former = is_ours(owned->owners, read, &arena);
     rt_arena_fini(&arena);
-    return is_own_old_record;
+    return is_former;
 }
 
 static void claim_begin(struct owned *owned) {

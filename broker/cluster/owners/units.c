@@ -141,12 +141,12 @@ void broker_owners_use_table(struct broker_owners *owners,
     rt_timer_init(&owners->leaving, owners->loop, on_leave_timeout, "broker.leaving");
 }
 
-void broker_owners_leave(struct broker_owners *owners, struct rt_task *leave_complete) {
+void broker_owners_leave(struct broker_owners *owners, struct rt_task *left) {
     struct owned *owned, *next;
     bool has_others = HASH_COUNT(owners->peers.cluster.members) > 1;
     if (!owners->ways || !owners->table.units->is_known || !has_others || !has_bundles(owners))
-        return rt_defer(owners->loop, leave_complete);
-    owners->left = leave_complete;
+        return rt_defer(owners->loop, left);
+    owners->left = left;
     owners->is_leaving = owners->peers.avoids_self = true;
     rt_timer_after(&owners->leaving, LEAVING_MS * RT_NS_PER_MS);
     HASH_ITER (hh, owners->items, owned, next) {

@@ -51,7 +51,7 @@ void broker_offsets_on_offload(struct broker_topic *topic);
 // A query about offsets, owned by the caller. It gives offsets to the topic, which must be ready,
 // and holds the topic.
 struct broker_offset_query {
-    struct broker_offset_request access_query;
+    struct broker_offset_request query;
     // Runs once, in a later turn. The topic may have begun to close only if there is an error.
     //   RT_EAGAIN        the topic closes
     //   RT_EBUSY         the offsets are not known after some seconds, or a search takes too long

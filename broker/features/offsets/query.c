@@ -76,7 +76,7 @@ static bool position_visit(struct broker_offset_walk *walk,
         query->answer.offset = entry->offset;
         query->messages = entry->facts.messages;
     }
-    if (query->access_query.dates_next_record) {
+    if (query->query.dates_next_record) {
         if (self->visits < VISITS_MAX && has_no_record(walk->topic, entry)) return true;
         query->answer.timestamp = (int64_t)(entry->facts.publish_ms & INT64_MAX);
     }
@@ -109,7 +109,7 @@ static void position_find(struct inquiry *self, struct broker_offset_point from)
 static void rough_position_find(void *inquiry, rt_err err) {
     struct inquiry *self = inquiry;
     struct broker_offset_answer *answer = &self->query->answer;
-    const int64_t wanted = self->query->access_query.value, start = answer->bounds.start;
+    const int64_t wanted = self->query->query.value, start = answer->bounds.start;
     const struct broker_offset_point point = {0, wanted > start ? wanted : start};
     if (err || self->walk.topic->state != BROKER_TOPIC_READY) return query_end(self, err);
     broker_offsets_forget_trimmed(self->offsets);
@@ -178,7 +178,7 @@ static bool is_trimmed(struct inquiry *self, int64_t offset) {
 // The walk silently passes entries that are trimmed during the search.
 static void on_record_walked(struct broker_offset_walk *walk, rt_err err) {
     struct inquiry *self = query_state_of(walk);
-    const int64_t from = self->query->access_query.value;
+    const int64_t from = self->query->query.value;
     if (walk->topic->state == BROKER_TOPIC_READY && is_trimmed(self, from))
         return record_presume(self, from);
     if (walk_try_continue(self, err)) return;
@@ -191,11 +191,11 @@ static void record_find(struct inquiry *self) {
     struct broker_offset_query *query = self->query;
     struct broker_offset_walk *walk = &self->walk;
     walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
-    query->answer.offset = query->access_query.value;
+    query->answer.offset = query->query.value;
     walk->visit = record_visit;
     walk->done = on_record_walked;
     self->step_bytes = RECORD_STEP_BYTES;
-    broker_offset_walk_seek(walk, query->access_query.value, (struct broker_walk_place){0});
+    broker_offset_walk_seek(walk, query->query.value, (struct broker_walk_place){0});
     on_record_walked(walk, RT_OK);
 }
 
@@ -223,7 +223,7 @@ static rt_err records_search(struct inquiry *self, const struct broker_walked_en
 static void publish_time_check(struct inquiry *self, const struct broker_walked_entry *entry) {
     struct broker_offset_answer *answer = &self->query->answer;
     const int64_t publish_ms = (int64_t)(entry->facts.publish_ms & INT64_MAX);
-    if (entry->facts.is_marker || publish_ms < self->query->access_query.value) return;
+    if (entry->facts.is_marker || publish_ms < self->query->query.value) return;
     answer->offset = entry->offset > answer->bounds.start ? entry->offset : answer->bounds.start;
     answer->timestamp = publish_ms;
     self->is_found = true;
@@ -247,9 +247,9 @@ static bool time_visit(struct broker_offset_walk *walk, const struct broker_walk
     struct broker_form_summary summary = broker_form_summarize(&entry->facts.parts);
     if (entry->offset >= self->query->answer.bounds.end)
         self->is_found = true;
-    else if (self->query->access_query.by_publish_time && walk->timestamp_min)
+    else if (self->query->query.by_publish_time && walk->timestamp_min)
         publish_time_recheck(self, entry);
-    else if (self->query->access_query.by_publish_time)
+    else if (self->query->query.by_publish_time)
         publish_time_check(self, entry);
     else if (!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min)
         self->err = records_search(self, entry);
@@ -260,20 +260,20 @@ static void time_find(struct inquiry *self, int64_t timestamp_min);
 
 static void on_time_walked(struct broker_offset_walk *walk, rt_err err) {
     struct inquiry *self = query_state_of(walk);
-    const struct broker_offset_request *access_query = &self->query->access_query;
+    const struct broker_offset_request *query = &self->query->query;
     struct broker_offset_answer *answer = &self->query->answer;
     if (walk_try_continue(self, err)) return;
-    if (!self->err && answer->offset < 0 &&
-        access_query->subject == BROKER_OFFSET_AT_LARGEST_TIME && !self->looks_further) {
+    if (!self->err && answer->offset < 0 && query->subject == BROKER_OFFSET_AT_LARGEST_TIME &&
+        !self->looks_further) {
         self->looks_further = true;  // the record that gave the segments their bound is deleted
         return time_find(self, 0);
     }
-    if (!self->err && access_query->by_publish_time && !access_query->only_bisects &&
-        access_query->value > 0 && !walk->timestamp_min) {
+    if (!self->err && query->by_publish_time && !query->only_bisects && query->value > 0 &&
+        !walk->timestamp_min) {
         walk->from.ordinal = 0;
-        return time_find(self, access_query->value);
+        return time_find(self, query->value);
     }
-    if (!access_query->reads_uncommitted && answer->offset >= answer->bounds.stable)
+    if (!query->reads_uncommitted && answer->offset >= answer->bounds.stable)
         answer->offset = answer->timestamp = -1;
     query_end(self, self->err);
 }
@@ -316,15 +316,15 @@ static bool has_broker_times(const struct broker_topic *topic) {
 // The bounds in stamps and segments do not cover the publish time of a message with an event time.
 // Producers' times need not ascend, so they are read in order, from the ledger that was open then.
 static void given_time_find(struct inquiry *self) {
-    const struct broker_offset_request *access_query = &self->query->access_query;
-    if (access_query->value <= 0) return time_find(self, 0);
-    if (!access_query->by_publish_time) return time_find(self, access_query->value);
-    if (access_query->only_bisects || has_broker_times(self->walk.topic))
-        return broker_search_time(self->walk.topic, &self->search, (uint64_t)access_query->value,
+    const struct broker_offset_request *query = &self->query->query;
+    if (query->value <= 0) return time_find(self, 0);
+    if (!query->by_publish_time) return time_find(self, query->value);
+    if (query->only_bisects || has_broker_times(self->walk.topic))
+        return broker_search_time(self->walk.topic, &self->search, (uint64_t)query->value,
                                   on_time_searched);
     broker_search_older(self->walk.topic, &self->search,
                         broker_ledger_list_first(broker_offsets_spans(self->offsets)),
-                        (uint64_t)access_query->value, 0, on_older_passed);
+                        (uint64_t)query->value, 0, on_older_passed);
 }
 
 static void largest_time_find(struct inquiry *self) {
@@ -348,7 +348,7 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     struct broker_topic *topic = self->walk.topic;
     if (err || topic->state != BROKER_TOPIC_READY) return query_end(self, err);
     if (!broker_offsets_bounds(topic, &answer->bounds)) return query_end(self, RT_EBUSY);
-    bool deletes = self->query->access_query.subject == BROKER_OFFSET_DELETE_BELOW;
+    bool deletes = self->query->query.subject == BROKER_OFFSET_DELETE_BELOW;
     answer->offset = deletes ? answer->bounds.start : answer->bounds.end;
     if (deletes) {
         broker_topic_trim(topic);
@@ -384,27 +384,25 @@ static void start_raise(struct inquiry *self, int64_t offset) {
 // STARTING
 
 static uint64_t asked_ordinal(const struct inquiry *self) {
-    return broker_ordinal_upto(broker_offsets_spans(self->offsets),
-                               self->query->access_query.position);
+    return broker_ordinal_upto(broker_offsets_spans(self->offsets), self->query->query.position);
 }
 
 static bool can_answer(struct inquiry *self) {
-    const struct broker_offset_request *access_query = &self->query->access_query;
+    const struct broker_offset_request *query = &self->query->query;
     struct broker_offset_bounds *bounds = &self->query->answer.bounds;
     struct broker_offsets *offsets = self->offsets;
     if (!broker_offsets_bounds(self->walk.topic, bounds)) return false;
     // Later transactions need not be waited for.
     if (!self->has_stable_goal) self->stable_goal = broker_offsets_last_stable(offsets);
     self->has_stable_goal = true;
-    if (!access_query->reads_uncommitted && offsets->stable.ordinal < self->stable_goal)
-        return false;
-    switch (access_query->subject) {
+    if (!query->reads_uncommitted && offsets->stable.ordinal < self->stable_goal) return false;
+    switch (query->subject) {
     case BROKER_OFFSET_END:
     case BROKER_OFFSET_LAG:
     case BROKER_OFFSET_CONFIRMED_END: return true;
     case BROKER_OFFSET_TO_POSITION:
     case BROKER_OFFSET_NEXT_RECORD:
-        return !broker_offset_is_uncounted(self->walk.topic, access_query->value);
+        return !broker_offset_is_uncounted(self->walk.topic, query->value);
     case BROKER_OFFSET_BEHIND_POSITION:
         return asked_ordinal(self) >= broker_segments_begin(&offsets->segments).ordinal;
     case BROKER_OFFSET_START:
@@ -418,12 +416,12 @@ static bool can_answer(struct inquiry *self) {
 }
 
 static void answer_find(struct inquiry *self) {
-    const struct broker_offset_request *access_query = &self->query->access_query;
+    const struct broker_offset_request *query = &self->query->query;
     struct broker_offset_answer *answer = &self->query->answer;
     const struct broker_offset_bounds *bounds = &answer->bounds;
-    const int64_t least = access_query->finds_deleted ? 0 : bounds->start;
-    const int64_t in_log = access_query->value > least ? access_query->value : least;
-    switch (access_query->subject) {
+    const int64_t least = query->finds_deleted ? 0 : bounds->start;
+    const int64_t in_log = query->value > least ? query->value : least;
+    switch (query->subject) {
     case BROKER_OFFSET_START:
         answer->offset = bounds->start;
         answer->ordinal = self->offsets->segments.end.ordinal;
@@ -435,10 +433,10 @@ static void answer_find(struct inquiry *self) {
         answer->offset = broker_offsets_last_tiered(self->offsets, bounds);
         break;
     case BROKER_OFFSET_END:
-        answer->offset = access_query->reads_uncommitted ? bounds->end : bounds->stable;
+        answer->offset = query->reads_uncommitted ? bounds->end : bounds->stable;
         break;
     case BROKER_OFFSET_LAG:
-        answer->offset = broker_offsets_between(self->walk.topic, access_query->value, bounds->end);
+        answer->offset = broker_offsets_between(self->walk.topic, query->value, bounds->end);
         break;
     case BROKER_OFFSET_CONFIRMED_END:
         if (!managed_ledger_is_shadow(self->walk.topic->log))
@@ -446,14 +444,14 @@ static void answer_find(struct inquiry *self) {
         answer->offset = bounds->end;
         break;
     case BROKER_OFFSET_TO_POSITION:
-        if (access_query->avoids_store) return rough_position_find(self, RT_OK);
+        if (query->avoids_store) return rough_position_find(self, RT_OK);
         return position_find(self, (struct broker_offset_point){0, in_log});
     case BROKER_OFFSET_BEHIND_POSITION:
         return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});
     case BROKER_OFFSET_NEXT_RECORD: return record_find(self);
     case BROKER_OFFSET_AT_TIME: return given_time_find(self);
     case BROKER_OFFSET_AT_LARGEST_TIME: return largest_time_find(self);
-    case BROKER_OFFSET_DELETE_BELOW: return start_raise(self, access_query->value);
+    case BROKER_OFFSET_DELETE_BELOW: return start_raise(self, query->value);
     }
     query_end(self, RT_OK);
 }

@@ -49,7 +49,7 @@ static struct broker_offset_survey *survey_of(struct managed_scan *scan) {
     return rt_container_of(scan, struct broker_offset_survey, scan);
 }
 
-// Whether the scan is abandoned, the topic closes, or the ledger was trimmed.
+// Whether the survey is abandoned, the topic closes, or the ledger was trimmed.
 static bool is_obsolete(const struct broker_offset_survey *self) {
     return !self->done || self->offsets->feature.topic->state == BROKER_TOPIC_CLOSING ||
            !broker_ledger_list_find(broker_offsets_spans(self->offsets), self->ledger);

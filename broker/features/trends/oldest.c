@@ -93,11 +93,10 @@ static void search_start(struct search *search, const struct broker_subscription
     search->done = broker_subscription_acks(subscription)->done;
     search->last = last_of(subscription);
     search->query = (struct broker_offset_query){
-        .access_query = {.subject = BROKER_OFFSET_BEHIND_POSITION,
-                         .position =
-                             broker_position_of(managed_ledger_spans(topic->log), search->done),
-                         .reads_uncommitted = true,
-                         .dates_next_record = true},
+        .query = {.subject = BROKER_OFFSET_BEHIND_POSITION,
+                  .position = broker_position_of(managed_ledger_spans(topic->log), search->done),
+                  .reads_uncommitted = true,
+                  .dates_next_record = true},
         .done = on_found};
     broker_offsets_query(topic, &search->query);
 }

@@ -272,7 +272,7 @@ static void permit_request(struct admin_call *call) {
     // Refuses a slash in the tenant, with which a namespace's record would be read as a tenant's.
     if (strchr(tenant, '/')) return admin_refuse(call, 412, "The path contains an invalid name");
     if (rt_http_param(call->http, "topic") && admin_topic_parse(call, topic)) request.topic = topic;
-    if (request.topic) request.access_query.operation = operation_of(call->route);
+    if (request.topic) request.query.operation = operation_of(call->route);
     if (rt_http_param(call->http, "subscription")) request.subscription = admin_subscription(call);
     request.changes_all = changes_all(call);
     admin_permit(call, rt_bytes_of(tenant), rt_bytes_of(space), &request, permit_answered);

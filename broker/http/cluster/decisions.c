@@ -22,11 +22,11 @@ static struct rt_bytes query_bytes(struct admin_call *call, const char *name) {
 // THE REQUEST: parsing the request. Each function returns false after refusing the call.
 
 // Returns the action that a grant must allow if no rule decides, as the listeners request it.
-static enum broker_action grant_action_of(const struct broker_request *access_query) {
-    const enum broker_operation operation = access_query->operation;
-    if (access_query->resource == BROKER_ON_GROUP) return BROKER_CONSUME;
-    if (access_query->resource == BROKER_ON_TRANSACTIONAL_ID) return BROKER_PRODUCE;
-    if (access_query->resource == BROKER_ON_QUEUE && operation == BROKER_OP_WRITE)
+static enum broker_action grant_action_of(const struct broker_request *query) {
+    const enum broker_operation operation = query->operation;
+    if (query->resource == BROKER_ON_GROUP) return BROKER_CONSUME;
+    if (query->resource == BROKER_ON_TRANSACTIONAL_ID) return BROKER_PRODUCE;
+    if (query->resource == BROKER_ON_QUEUE && operation == BROKER_OP_WRITE)
         return BROKER_CONSUME;  // a binding
     switch ((int)operation) {
     case BROKER_OP_WRITE:
@@ -41,15 +41,15 @@ static enum broker_action grant_action_of(const struct broker_request *access_qu
     }
 }
 
-static bool operation_fits(const struct broker_request *access_query) {
-    const enum broker_operation operation = access_query->operation;
-    if (access_query->resource <= BROKER_ON_USER)
+static bool operation_fits(const struct broker_request *query) {
+    const enum broker_operation operation = query->operation;
+    if (query->resource <= BROKER_ON_USER)
         return operation > BROKER_OP_ALL && operation < BROKER_OP_CONNECT;
-    if (access_query->resource == BROKER_ON_VHOST) return operation == BROKER_OP_CONNECT;
+    if (query->resource == BROKER_ON_VHOST) return operation == BROKER_OP_CONNECT;
     if (operation == BROKER_OP_READ || operation == BROKER_OP_WRITE) return true;
-    if (access_query->resource == BROKER_ON_MQTT)
+    if (query->resource == BROKER_ON_MQTT)
         return operation == BROKER_OP_CONNECT || operation == BROKER_OP_SUBSCRIBE;
-    return operation == BROKER_OP_CONFIGURE && access_query->resource != BROKER_ON_ROUTING_KEY;
+    return operation == BROKER_OP_CONFIGURE && query->resource != BROKER_ON_ROUTING_KEY;
 }
 
 static bool action_read(struct admin_call *call, struct broker_access_request *access_request) {
@@ -59,11 +59,10 @@ static bool action_read(struct admin_call *call, struct broker_access_request *a
     for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
         if (rt_bytes_equal(word, rt_bytes_of(synonyms[i][0]))) word = rt_bytes_of(synonyms[i][1]);
     }
-    access_request->access_query.operation = broker_operation_named(word);
-    access_request->action = grant_action_of(&access_request->access_query);
-    if (operation_fits(&access_request->access_query) ||
-        (!access_request->access_query.resource &&
-         rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
+    access_request->query.operation = broker_operation_named(word);
+    access_request->action = grant_action_of(&access_request->query);
+    if (operation_fits(&access_request->query) ||
+        (!access_request->query.resource && rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
         return true;
     admin_refuse(call, 400,
                  "The action does not fit the resource. A topic or namespace takes produce, "
@@ -78,11 +77,11 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
     const char *domain = admin_query(call, "domain");
     const char *full = rt_arena_print(call->arena, "%s://%s/%s/%s", domain ? domain : "persistent",
                                       admin_param(call, "tenant"), admin_param(call, "namespace"),
-                                      (const char *)access_request->access_query.name.data);
+                                      (const char *)access_request->query.name.data);
     access_request->topic = &self->topic;
     access_request->subscription = query_bytes(call, "subscription");
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) &&
-        rt_bytes_equal(self->topic.local, access_request->access_query.name))
+        rt_bytes_equal(self->topic.local, access_request->query.name))
         return true;
     admin_refuse(call, 400, "The name is not that of a topic within the namespace");
     return false;
@@ -94,25 +93,23 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
 static void amqp_complete(struct decision_call *self,
                           struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
-    struct broker_request *access_query = &access_request->access_query;
+    struct broker_request *query = &access_request->query;
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
-    if (access_query->resource == BROKER_ON_ROUTING_KEY && !access_query->client.size)
-        access_query->client = rt_bytes_of(strcmp(tenant, "public") != 0
-                                               ? rt_arena_print(call->arena, "%s/%s", tenant, space)
-                                           : strcmp(space, "default") != 0 ? space
-                                                                           : "/");
-    if (access_query->resource != BROKER_ON_QUEUE || access_query->operation != BROKER_OP_READ)
-        return;
+    if (query->resource == BROKER_ON_ROUTING_KEY && !query->client.size)
+        query->client = rt_bytes_of(strcmp(tenant, "public") != 0
+                                        ? rt_arena_print(call->arena, "%s/%s", tenant, space)
+                                    : strcmp(space, "default") != 0 ? space
+                                                                    : "/");
+    if (query->resource != BROKER_ON_QUEUE || query->operation != BROKER_OP_READ) return;
     const char *full =
         rt_arena_print(call->arena, "persistent://%s/%s/" BROKER_QUEUE_NAME_PREFIX "%s", tenant,
-                       space, (const char *)access_query->name.data);
+                       space, (const char *)query->name.data);
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) && self->topic.partition < 0 &&
-        !memchr(access_query->name.data, '/', access_query->name.size))
+        !memchr(query->name.data, '/', query->name.size))
         access_request->topic = &self->topic;
 }
 
-static bool access_query_read(struct decision_call *self,
-                              struct broker_access_request *access_request) {
+static bool query_read(struct decision_call *self, struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
     const struct rt_bytes word = query_bytes(call, "resource");
     const enum broker_resource resource = broker_resource_named(word);
@@ -122,14 +119,13 @@ static bool access_query_read(struct decision_call *self,
                      "vhost, queue, exchange, routing-key and mqtt");
         return false;
     }
-    access_request->access_query = (struct broker_request){
+    access_request->query = (struct broker_request){
         .resource = resource == BROKER_ON_TOPIC ? BROKER_ON_DEFAULT : resource,
         .name = query_bytes(call, "name"),
         .key = query_bytes(call, "key"),
         .client = query_bytes(call, "client")};
     access_request->accepts_any_topic = resource > BROKER_ON_TOPIC && resource <= BROKER_ON_USER;
-    if (resource == BROKER_ON_GROUP)
-        access_request->subscription = access_request->access_query.name;
+    if (resource == BROKER_ON_GROUP) access_request->subscription = access_request->query.name;
     if (!action_read(call, access_request)) return false;
     amqp_complete(self, access_request);
     return resource != BROKER_ON_TOPIC || topic_read(self, access_request);
@@ -175,8 +171,8 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (!*permit.roles[0] && call->site->config->authorizes) permit.roles[0] = NULL;
     if (host && *host && !broker_host_is_known(&permit.lists.host))
         return admin_refuse(call, 400, "The host is an IP address");
-    if (!access_query_read(self, &permit.access_request)) return;
-    if (permit.access_request.access_query.resource == BROKER_ON_MQTT &&
+    if (!query_read(self, &permit.access_request)) return;
+    if (permit.access_request.query.resource == BROKER_ON_MQTT &&
         broker_operator_door_find(call->site->service, mqtt.name))
         return admin_listener_ask(call, &mqtt);
     admin_permit_ask(call, &permit, on_decided);

@@ -145,11 +145,10 @@ static void trial_request_send(struct stores_call *self, const struct broker_pee
     if (!peer->record || !broker_urls_read(peer->record, "", call->arena, &urls) ||
         (!*urls.web && !*urls.web_tls))
         return trials_end(self, "it cannot be asked, because its HTTP address is not known");
-    json_t *access_query =
-        json_pack("{s:O, s:i, s:I}", "values", state_of(call, "after"), "kinds",
-                  (int)self->trial.kinds, "witness", (json_int_t)self->trial.witness);
-    rt_json_print(access_query, &text);
-    json_decref(access_query);
+    json_t *query = json_pack("{s:O, s:i, s:I}", "values", state_of(call, "after"), "kinds",
+                              (int)self->trial.kinds, "witness", (json_int_t)self->trial.witness);
+    rt_json_print(query, &text);
+    json_decref(query);
     const struct rt_bytes body = rt_arena_copy(call->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     struct broker_location *location = rt_arena_zero(call->arena, 1, sizeof(*location));

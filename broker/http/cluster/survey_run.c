@@ -8,7 +8,7 @@
 
 struct admin_survey_request {
     struct admin_survey *survey;
-    struct health_request *access_query;
+    struct health_request *query;
     struct rt_http_inner inner;
     struct broker_peer_request peer;
     bool is_open;
@@ -34,9 +34,9 @@ static void request_end(struct admin_survey *self) {
 
 static void reply_store(struct admin_survey_request *request, int status, struct rt_bytes body) {
     request->is_open = false;
-    request->access_query->status = status;
-    if (status == 200 && rt_json_parse(body, &request->access_query->answer, NULL))
-        request->access_query->answer = NULL;
+    request->query->status = status;
+    if (status == 200 && rt_json_parse(body, &request->query->answer, NULL))
+        request->query->answer = NULL;
     request_end(request->survey);
 }
 
@@ -51,14 +51,14 @@ static void on_peer_answer(struct broker_peer_request *peer) {
 // Returns false if the broker has no address.
 static bool peer_query(struct admin_survey *self, struct admin_survey_request *request) {
     const struct broker_peer_client *client = admin_peers(self->admin);
-    const json_t *record = request->access_query->record;
+    const json_t *record = request->query->record;
     const struct broker_urls urls = {.web = rt_json_text_of(record, "webServiceUrl"),
                                      .web_tls = rt_json_text_of(record, "webServiceUrlTls")};
     request->peer = (struct broker_peer_request){
         .done = on_peer_answer,
         .method = "GET",
         .url = broker_peer_url(client, &urls),
-        .path = request->access_query->path,
+        .path = request->query->path,
         .client_authorization = self->authorization,
         .client_principal = self->principal,
         .prefers_client = !broker_has_shared_login(self->admin->site->config)};
@@ -74,12 +74,11 @@ static void round_begin(struct admin_survey *self) {
     for (size_t i = 0; i < self->plan.count; i++) {
         struct admin_survey_request *request = &self->requests[i];
         request->survey = self;
-        request->access_query = &self->plan.queries[i];
+        request->query = &self->plan.queries[i];
         request->inner.done = on_own_answer;
-        if (!request->access_query->broker)
-            rt_http_inner_get(&request->inner, self->admin->ports[0].http,
-                              request->access_query->path);
-        request->is_open = !request->access_query->broker || peer_query(self, request);
+        if (!request->query->broker)
+            rt_http_inner_get(&request->inner, self->admin->ports[0].http, request->query->path);
+        request->is_open = !request->query->broker || peer_query(self, request);
         self->left += request->is_open;
     }
     request_end(self);
@@ -91,8 +90,8 @@ static void round_give_up(struct admin_survey *self) {
         struct admin_survey_request *request = &self->requests[i];
         if (!request->is_open) continue;
         request->is_open = false;
-        request->access_query->is_late = true;
-        if (request->access_query->broker) {
+        request->query->is_late = true;
+        if (request->query->broker) {
             broker_peer_request_cancel(&request->peer);
         } else {
             rt_http_inner_abandon(&request->inner);

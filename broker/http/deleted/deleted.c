@@ -26,7 +26,7 @@ bool deleted_is_denied(const struct deleted_call *self, enum broker_operation op
     const struct admin_call *call = &self->call;
     const struct broker_authority by = broker_auth_authority(call->site->auth);
     const struct broker_access_request access_request = {
-        .action = BROKER_MANAGE, .topic = topic, .access_query.operation = operation};
+        .action = BROKER_MANAGE, .topic = topic, .query.operation = operation};
     const struct broker_asking client = {.roles = {call->role, call->proxy},
                                          .lists = call->lists,
                                          .access_request = &access_request};

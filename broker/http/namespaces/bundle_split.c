@@ -80,8 +80,8 @@ static void record_change(struct admin_call *call) {
         admin_update_or_create(call, bundles_change, record_changed);
 }
 
-static void on_split(struct broker_split *split_start, rt_err err) {
-    struct split_call *own = rt_container_of(split_start, struct split_call, split);
+static void on_split(struct broker_split *split, rt_err err) {
+    struct split_call *own = rt_container_of(split, struct split_call, split);
     if (err == RT_EBUSY)
         admin_refuse(&own->call, 503, "The bundle is being moved or split: try again");
     else if (err == RT_ENOTFOUND || err == RT_EINVAL)

@@ -14,7 +14,7 @@
 // loaded count as unknown. Any other step on the metadata fails after STEP_MS.
 enum { BROKERS_MS = 15000, TOPICS_MS = 15000, STEP_MS = 10000, WORKERS = 16 };
 
-struct access_query {
+struct query {
     struct broker_peer_request request;
     struct region_survey *survey;
     const char *id;
@@ -38,7 +38,7 @@ struct region_survey {
     bool is_canceled;
 
     struct region_visit visit;
-    struct access_query *requests;
+    struct query *requests;
     size_t request_count;
     unsigned pending;  // requests and the visit, or workers
 
@@ -254,15 +254,15 @@ static void silent_broker_add(struct region_survey *self, const char *id) {
 }
 
 static void on_answer(struct broker_peer_request *request) {
-    struct access_query *access_query = rt_container_of(request, struct access_query, request);
-    struct region_survey *self = access_query->survey;
+    struct query *query = rt_container_of(request, struct query, request);
+    struct region_survey *self = query->survey;
     json_t *share = NULL;
-    access_query->is_open = false;
+    query->is_open = false;
     if (broker_peer_is_ok(request) && !rt_json_parse(request->body, &share, NULL) &&
         json_is_object(share))
         region_tally_merge(self->tally, share);
     else
-        silent_broker_add(self, access_query->id);
+        silent_broker_add(self, query->id);
     json_decref(share);
     broker_done(self);
 }
@@ -272,19 +272,18 @@ static void broker_query(struct region_survey *self, const struct broker_peer *p
     struct broker_urls urls;
     if (!peer->record || !broker_urls_read(peer->record, "", &self->arena, &urls))
         return silent_broker_add(self, peer->id);
-    struct access_query *access_query = &self->requests[self->request_count++];
-    *access_query =
-        (struct access_query){.survey = self,
-                              .id = rt_arena_optional_text(&self->arena, peer->id),
-                              .is_open = true,
-                              .request = {.done = on_answer,
-                                          .method = "GET",
-                                          .url = broker_peer_url(client, &urls),
-                                          .path = REGION_SHARE_PATH,
-                                          .client_authorization = self->request->authorization,
-                                          .client_principal = self->request->principal}};
+    struct query *query = &self->requests[self->request_count++];
+    *query = (struct query){.survey = self,
+                            .id = rt_arena_optional_text(&self->arena, peer->id),
+                            .is_open = true,
+                            .request = {.done = on_answer,
+                                        .method = "GET",
+                                        .url = broker_peer_url(client, &urls),
+                                        .path = REGION_SHARE_PATH,
+                                        .client_authorization = self->request->authorization,
+                                        .client_principal = self->request->principal}};
     self->pending++;
-    broker_peer_request_send(&access_query->request, client, self->context->loop, &self->arena);
+    broker_peer_request_send(&query->request, client, self->context->loop, &self->arena);
 }
 
 static void brokers_query(struct region_survey *self) {

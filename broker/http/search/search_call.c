@@ -189,10 +189,10 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
 }
 
 static void offset_find(struct search_call *self) {
-    self->by_offset = (struct broker_offset_query){
-        .access_query = {BROKER_OFFSET_TO_POSITION, (int64_t)self->step.query.offset_min,
-                         .reads_uncommitted = true},
-        .done = on_offset};
+    self->by_offset = (struct broker_offset_query){.query = {BROKER_OFFSET_TO_POSITION,
+                                                             (int64_t)self->step.query.offset_min,
+                                                             .reads_uncommitted = true},
+                                                   .done = on_offset};
     broker_offsets_query(self->topic.topic, &self->by_offset);
 }
 

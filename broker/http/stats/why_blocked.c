@@ -279,10 +279,9 @@ static const struct why_listener kafka = {"kafka", "GET/group", "group", group_e
 // ASKING A LISTENER, with the rights of the caller. Without its answer the reasons stay as they
 // are.
 
-static void on_answer(struct broker_operator_call *access_query, enum broker_manage_error error,
+static void on_answer(struct broker_operator_call *query, enum broker_manage_error error,
                       const char *why, json_t *answer) {
-    struct why_blocked_call *self =
-        rt_container_of(access_query, struct why_blocked_call, access_query);
+    struct why_blocked_call *self = rt_container_of(query, struct why_blocked_call, query);
     (void)why;
     self->topic.call.cancel = NULL;
     if (!error && answer) self->listener->explain(self, answer);
@@ -294,13 +293,13 @@ static void on_answer(struct broker_operator_call *access_query, enum broker_man
 
 static void on_canceled(struct rt_task *task) {
     struct why_blocked_call *self = rt_container_of(task, struct why_blocked_call, canceled);
-    on_answer(&self->access_query, BROKER_MANAGE_UNAVAILABLE, "", NULL);
+    on_answer(&self->query, BROKER_MANAGE_UNAVAILABLE, "", NULL);
 }
 
 static void query_cancel(struct admin_call *call) {
     struct why_blocked_call *self = self_of(topic_call_of(call));
     call->cancel = NULL;
-    self->access_query.abandon(&self->access_query);
+    self->query.abandon(&self->query);
     rt_task_init(&self->canceled, on_canceled, "admin.why_blocked");
     rt_defer(call->site->service->loop, &self->canceled);
 }
@@ -312,7 +311,7 @@ static void listener_query(struct why_blocked_call *self) {
     broker_principal_init(&self->principal, call->site->service, NULL);
     broker_principal_assume(&self->principal, call->role, call->proxy);
     broker_principal_set_role_lists(&self->principal, call->lists);
-    self->access_query = (struct broker_operator_call){
+    self->query = (struct broker_operator_call){
         .operation = self->listener->operation,
         .space = rt_arena_text(call->arena, broker_name_namespace(&self->topic.name)),
         .arguments = self->arguments,
@@ -320,8 +319,8 @@ static void listener_query(struct why_blocked_call *self) {
         .principal = &self->principal,
         .done = on_answer};
     call->cancel = query_cancel;
-    if (!broker_operator_call_start(&self->access_query, call->site->service, self->listener->name))
-        on_answer(&self->access_query, BROKER_MANAGE_UNSUPPORTED, "", NULL);
+    if (!broker_operator_call_start(&self->query, call->site->service, self->listener->name))
+        on_answer(&self->query, BROKER_MANAGE_UNSUPPORTED, "", NULL);
 }
 
 // ALL PARTITIONS

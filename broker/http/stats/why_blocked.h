@@ -12,7 +12,7 @@ struct why_blocked_call {
     // The listener that knows the real consumers, and is asked last; NULL if there is none.
     const struct why_listener *listener;
     const char *name;  // of the group or queue
-    struct broker_operator_call access_query;
+    struct broker_operator_call query;
     struct broker_principal principal;
     json_t *arguments;
     struct rt_task canceled;

@@ -357,10 +357,9 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
 
 // The query's batchIndex completes the id of a producer whose batch was split.
 static void each_entry(struct topic_call *self) {
-    const int64_t *numbers_add = own_of(self)->numbers;
-    uint64_t ordinal =
-        broker_ordinal_of(managed_ledger_spans(self->topic->log),
-                          (struct proto_ml_position){numbers_add[0], numbers_add[1]});
+    const int64_t *numbers = own_of(self)->numbers;
+    uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(self->topic->log),
+                                         (struct proto_ml_position){numbers[0], numbers[1]});
     const char *text = admin_query(&self->call, "batchIndex");
     char *end = NULL;
     long long index = text ? strtoll(text, &end, 10) : -1;

@@ -18,13 +18,13 @@ static void names_reply(struct admin_call *call, const struct broker_manage_resu
     if (bundle && *bundle && !broker_range_parse(bundle, &range))
         return admin_refuse(call, 412, "Invalid bundle range");
     if (result->name_count && !admin_rules_are_known(call, rt_bytes_of(result->names[0]))) return;
-    json_t *topics_list = json_array();
+    json_t *list = json_array();
     for (size_t i = 0; i < result->name_count; i++) {
         const struct rt_bytes name = rt_bytes_of(result->names[i]);
         if (broker_range_has(&range, name) && !admin_is_denied(call, BROKER_LOOKUP, name))
-            json_array_append_new(topics_list, json_string(result->names[i]));
+            json_array_append_new(list, json_string(result->names[i]));
     }
-    admin_reply_json(call, topics_list);
+    admin_reply_json(call, list);
 }
 
 static void topics_list(struct admin_call *call, enum broker_manage_action action) {

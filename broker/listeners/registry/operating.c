@@ -53,7 +53,7 @@ static void permission_check_start(struct registry_server *server,
         .action = BROKER_LOOKUP,
         .space = rt_bytes_of(passed->space),
         .accepts_any_topic = true,
-        .access_query = {.resource = BROKER_ON_TOPIC, .operation = BROKER_OP_DESCRIBE}};
+        .query = {.resource = BROKER_ON_TOPIC, .operation = BROKER_OP_DESCRIBE}};
     struct asking *asking = passed->state = RT_NEW(struct asking);
     *asking = (struct asking){.server = server, .passed = passed, .operation = operation};
     passed->abandon = permission_check_abandon;

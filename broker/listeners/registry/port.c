@@ -112,12 +112,11 @@ static bool topic_find(const struct request *request, struct broker_name *topic)
 static void permission_check(struct request *request) {
     const enum broker_operation right = request->route->right;
     struct broker_name topic;
-    struct broker_access access = {
-        .action = right == BROKER_OP_DESCRIBE ? BROKER_LOOKUP
-                  : right == BROKER_OP_WRITE  ? BROKER_PRODUCE
-                                              : BROKER_MANAGE,
-        .space = rt_bytes_of(request->space),
-        .access_query = {.resource = BROKER_ON_TOPIC, .operation = right}};
+    struct broker_access access = {.action = right == BROKER_OP_DESCRIBE ? BROKER_LOOKUP
+                                             : right == BROKER_OP_WRITE  ? BROKER_PRODUCE
+                                                                         : BROKER_MANAGE,
+                                   .space = rt_bytes_of(request->space),
+                                   .query = {.resource = BROKER_ON_TOPIC, .operation = right}};
     if (right != BROKER_OP_DESCRIBE && topic_find(request, &topic))
         access.topic = &topic;
     else

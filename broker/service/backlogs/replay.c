@@ -150,7 +150,7 @@ static void search_start(struct broker_replay *self) {
     if (self->place.origin == BROKER_REPLAY_FIRST) subject = BROKER_OFFSET_START;
     if (self->place.origin == BROKER_REPLAY_TIME) subject = BROKER_OFFSET_AT_TIME;
     self->lookup = (struct broker_offset_lookup){
-        .access_query = {.subject = subject, .value = self->place.value}, .done = on_found};
+        .query = {.subject = subject, .value = self->place.value}, .done = on_found};
     self->is_busy = true;
     broker_offset_lookup_start(self->service, &self->name, &self->lookup);
 }

@@ -69,11 +69,10 @@ void backlog_stream_locate_start(struct broker_backlog *self) {
         return;
     struct start_search *search = RT_NEW(struct start_search);
     search->backlog = self;
-    search->query.access_query =
-        (struct broker_offset_request){.subject = BROKER_OFFSET_TO_POSITION,
-                                       .value = bounds.start,
-                                       .reads_uncommitted = true,
-                                       .avoids_store = true};
+    search->query.query = (struct broker_offset_request){.subject = BROKER_OFFSET_TO_POSITION,
+                                                         .value = bounds.start,
+                                                         .reads_uncommitted = true,
+                                                         .avoids_store = true};
     search->query.done = on_located;
     self->stream.start = bounds.start;
     self->stream.is_locating = true;

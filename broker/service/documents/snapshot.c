@@ -79,7 +79,7 @@ static struct broker_access_request request_of(const struct broker_document_snap
                                           .subscription = access->subscription,
                                           .uses_wildcards = snapshot->uses_wildcards,
                                           .accepts_any_topic = access->accepts_any_topic,
-                                          .access_query = access->access_query};
+                                          .query = access->query};
 }
 
 // The access cache is used only if the client has a single role, and for the snapshot's own

@@ -13,7 +13,7 @@ static inline struct broker_access_request permission_access_of(
                                           .space = access->topic ? RT_BYTES("", 0) : access->space,
                                           .subscription = access->subscription,
                                           .accepts_any_topic = access->accepts_any_topic,
-                                          .access_query = access->access_query,
+                                          .query = access->query,
                                           .asks_only_denials = access->asks_only_denials};
 }
 

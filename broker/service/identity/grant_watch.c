@@ -149,8 +149,7 @@ static bool can_be_claimed(const struct broker_grant_entry *entry) {
     const struct broker_access access = access_of(entry, &name);
     const struct broker_access_request access_request = permission_access_of(&access);
     return broker_label_is_of_leases(access.subscription) ||
-           access.access_query.resource == BROKER_ON_GROUP ||
-           broker_owned_of(&access_request, &owned);
+           access.query.resource == BROKER_ON_GROUP || broker_owned_of(&access_request, &owned);
 }
 
 // An owner, or the ACL of any principal, may take a group or a transactional id from other roles.
@@ -374,9 +373,9 @@ static struct broker_grant_watch *watch_get_or_add(struct broker_service *servic
 // The entry does not copy the name of the namespace, since its watch has it.
 static struct broker_grant_entry *entry_new(const struct broker_access *access) {
     struct broker_grant_entry given = {.access = *access};
-    struct rt_bytes *const texts[] = {
-        &given.topic, &given.access.subscription, &given.access.access_query.name,
-        &given.access.access_query.key, &given.access.access_query.client};
+    struct rt_bytes *const texts[] = {&given.topic, &given.access.subscription,
+                                      &given.access.query.name, &given.access.query.key,
+                                      &given.access.query.client};
     size_t size = 0;
     if (access->topic) given.topic = access->topic->full;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) size += texts[i]->size;

@@ -22,11 +22,11 @@ bool broker_access_is_known(struct broker_known_accesses *all, const struct brok
     rt_buf_clear(&all->key);
     rt_write_u8(&writer, (uint8_t)access->action);
     rt_write_u8(&writer, access->accepts_any_topic);
-    rt_write_u8(&writer, (uint8_t)access->access_query.resource);
-    rt_write_u8(&writer, (uint8_t)access->access_query.operation);
-    rt_write_u8(&writer, (uint8_t)access->access_query.or_cluster);
-    rt_write_varint(&writer, access->access_query.name.size);
-    rt_write_bytes(&writer, access->access_query.name);
+    rt_write_u8(&writer, (uint8_t)access->query.resource);
+    rt_write_u8(&writer, (uint8_t)access->query.operation);
+    rt_write_u8(&writer, (uint8_t)access->query.or_cluster);
+    rt_write_varint(&writer, access->query.name.size);
+    rt_write_bytes(&writer, access->query.name);
     rt_write_varint(&writer, object.size);
     rt_write_bytes(&writer, object);
     rt_write_bytes(&writer, access->subscription);
@@ -90,10 +90,9 @@ enum broker_action broker_action_of(enum broker_resource resource,
 
 struct broker_access broker_topic_access(const struct broker_name *topic,
                                          enum broker_operation operation) {
-    return (struct broker_access){
-        .action = broker_action_of(BROKER_ON_TOPIC, operation),
-        .topic = topic,
-        .access_query = {.resource = BROKER_ON_TOPIC, .operation = operation}};
+    return (struct broker_access){.action = broker_action_of(BROKER_ON_TOPIC, operation),
+                                  .topic = topic,
+                                  .query = {.resource = BROKER_ON_TOPIC, .operation = operation}};
 }
 
 struct broker_access broker_consumed_topic_access(const struct broker_name *topic,
@@ -113,5 +112,5 @@ struct broker_access broker_namespace_access(const char *space, enum broker_reso
         .space = rt_bytes_of(space),
         .subscription = resource == BROKER_ON_GROUP ? name : RT_BYTES_LITERAL(""),
         .accepts_any_topic = true,
-        .access_query = {.resource = resource, .operation = operation, .name = name}};
+        .query = {.resource = resource, .operation = operation, .name = name}};
 }

@@ -181,7 +181,7 @@ static bool can_store(struct broker_service *service) {
 
 bool broker_access_lacks_owner(const struct broker_principal *principal,
                                const struct broker_access *access) {
-    const enum broker_operation operation = access->access_query.operation;
+    const enum broker_operation operation = access->query.operation;
     const struct broker_name_owner *owner = NULL;
     struct broker_owned owned;
     if ((operation != BROKER_OP_READ && operation != BROKER_OP_WRITE) || !principal->role ||
@@ -191,7 +191,7 @@ bool broker_access_lacks_owner(const struct broker_principal *principal,
     if (!broker_owned_of(&access_request, &owned)) return false;
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
     return broker_owner_find(by.tables, &owned, &owner) == RT_ENOTFOUND &&
-           broker_rule_index_claim(by.index, owned.space, &owned.access_query).verdict ==
+           broker_rule_index_claim(by.index, owned.space, &owned.query).verdict ==
                BROKER_RULES_SILENT &&
            can_store(principal->service);
 }

@@ -69,8 +69,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 static void object_copy(struct broker_permission_check *check, const struct broker_access *access) {
     struct broker_permit *permit = &check->permit;
     permit->access_request = permission_access_of(access);
-    permit->access_request.access_query =
-        broker_request_copy(&permit->arena, &access->access_query);
+    permit->access_request.query = broker_request_copy(&permit->arena, &access->query);
     permit->access_request.subscription = rt_arena_copy(&permit->arena, access->subscription);
     if (access->topic) {
         rt_err err =

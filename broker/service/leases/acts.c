@@ -34,10 +34,10 @@ static struct lease_act *act_of_query(struct broker_offset_query *query) {
     return rt_container_of(query, struct lease_act, query);
 }
 
-static void offsets_query(struct lease_act *self, struct broker_offset_request access_query,
+static void offsets_query(struct lease_act *self, struct broker_offset_request query,
                           void (*done)(struct broker_offset_query *query, rt_err err)) {
-    access_query.reads_uncommitted = true;
-    self->query = (struct broker_offset_query){.access_query = access_query, .done = done};
+    query.reads_uncommitted = true;
+    self->query = (struct broker_offset_query){.query = query, .done = done};
     broker_offsets_query(self->wait.topic, &self->query);
 }
 

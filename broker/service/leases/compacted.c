@@ -67,10 +67,10 @@ static void end_find(struct lease_compacted *self) {
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
     broker_compaction_pass_replaced(subscription);
     self->query = (struct broker_offset_query){
-        .access_query = {.subject = BROKER_OFFSET_BEHIND_POSITION,
-                         .position = broker_position_of(
-                             spans, broker_subscription_acks(subscription)->done),
-                         .reads_uncommitted = true},
+        .query = {.subject = BROKER_OFFSET_BEHIND_POSITION,
+                  .position =
+                      broker_position_of(spans, broker_subscription_acks(subscription)->done),
+                  .reads_uncommitted = true},
         .done = on_end_found};
     self->is_asking = true;
     broker_offsets_query(subscription->topic, &self->query);

@@ -72,13 +72,13 @@ static void offset_find(struct lease_intake *self, const struct broker_entry_fac
         return entry_place(
             self, entry, batch,
             broker_offsets_count_entry(topic, entry->ordinal, facts, &self->next_offset));
-    const struct broker_offset_request access_query = {
+    const struct broker_offset_request query = {
         .subject = BROKER_OFFSET_BEHIND_POSITION,
         .position = broker_position_of(managed_ledger_spans(topic->log), entry->ordinal - 1),
         .reads_uncommitted = true};
     self->search = RT_NEW(struct lease_search);
-    *self->search = (struct lease_search){
-        {.access_query = access_query, .done = on_searched}, self, entry, *batch};
+    *self->search =
+        (struct lease_search){{.query = query, .done = on_searched}, self, entry, *batch};
     broker_offsets_query(topic, &self->search->query);
 }
 

@@ -212,7 +212,7 @@ void manage_permit(struct manage_job *job, enum broker_action action,
         .space = topic ? topic->space : rt_bytes_of(job->space),
         .access_request = {.action = action,
                            .topic = topic,
-                           .access_query.operation =
+                           .query.operation =
                                manages ? operation_of(job->request->action) : BROKER_OP_DEFAULT},
         .is_audited = manages};
     broker_steps_permit(&job->steps, &permit, next);

@@ -231,8 +231,7 @@ static void record_seek(struct committing *self, const struct broker_subscriptio
                         int64_t from) {
     if (from >= self->passed_end) return commit_keep(self, mirror);
     self->query = (struct broker_offset_query){
-        .access_query = {BROKER_OFFSET_NEXT_RECORD, from, .reads_uncommitted = true},
-        .done = on_record};
+        .query = {BROKER_OFFSET_NEXT_RECORD, from, .reads_uncommitted = true}, .done = on_record};
     broker_offsets_query(mirror->topic, &self->query);
 }
 
@@ -246,7 +245,7 @@ static void on_record(struct broker_offset_query *query, rt_err err) {
         broker_mirror_state(mirror).offset != self->commit.shown)
         return committing_end(self, false);
     if (query->messages && next < self->passed_end) return commit_replace(self, mirror);
-    if (next <= query->access_query.value) return committing_end(self, false);
+    if (next <= query->query.value) return committing_end(self, false);
     record_seek(self, mirror, next);
 }
 
@@ -306,9 +305,8 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
     }
     const struct broker_ledger_list *spans = managed_ledger_spans(mirror->topic->log);
     self->query = (struct broker_offset_query){
-        .access_query = {BROKER_OFFSET_BEHIND_POSITION,
-                         .position = broker_position_of(spans, self->done),
-                         .reads_uncommitted = true},
+        .query = {BROKER_OFFSET_BEHIND_POSITION, .position = broker_position_of(spans, self->done),
+                  .reads_uncommitted = true},
         .done = on_offset};
     broker_offsets_query(mirror->topic, &self->query);
     return true;
@@ -374,10 +372,9 @@ static void on_awaited_topic(struct broker_wait *wait, rt_err err) {
         return awaited_end(self, RT_OK, -1);
     self->done = broker_subscription_acks(mirror)->done;
     self->query = (struct broker_offset_query){
-        .access_query = {BROKER_OFFSET_BEHIND_POSITION,
-                         .position =
-                             broker_position_of(managed_ledger_spans(topic->log), self->done),
-                         .reads_uncommitted = true},
+        .query = {BROKER_OFFSET_BEHIND_POSITION,
+                  .position = broker_position_of(managed_ledger_spans(topic->log), self->done),
+                  .reads_uncommitted = true},
         .done = on_awaited_offset};
     broker_offsets_query(topic, &self->query);
 }

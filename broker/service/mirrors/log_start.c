@@ -56,7 +56,7 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 static void on_mirror(struct broker_wait *wait, rt_err err) {
     struct cut *self = rt_container_of(wait, struct cut, wait);
     const struct broker_offset_answer *answer = &self->query.answer;
-    const int64_t offset = self->asked->access_query.value;
+    const int64_t offset = self->asked->query.value;
     struct broker_subscription *mirror = mirror_of(self);
     if (err || !mirror) return cut_end(self, RT_EAGAIN);
     replication_group_flag(mirror, REPLICATION_GROUP_IS_COMMON, true);
@@ -76,7 +76,7 @@ static void on_position(struct broker_offset_query *query, rt_err err) {
     struct cut *self = rt_container_of(query, struct cut, query);
     const struct broker_offset_bounds *bounds = &query->answer.bounds;
     const struct rt_bytes name = RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR);
-    int64_t *offset = &self->asked->access_query.value;
+    int64_t *offset = &self->asked->query.value;
     if (err) return cut_end(self, err);
     if (*offset == -1) *offset = bounds->end;
     const struct broker_subscription *named = broker_topic_subscription(self->topic, name);
@@ -90,12 +90,11 @@ static void on_position(struct broker_offset_query *query, rt_err err) {
 }
 
 static void position_query(struct cut *self) {
-    const int64_t offset = self->asked->access_query.value;
-    self->query =
-        (struct broker_offset_query){.access_query = {.subject = BROKER_OFFSET_TO_POSITION,
-                                                      .value = offset == -1 ? INT64_MAX : offset,
-                                                      .reads_uncommitted = true},
-                                     .done = on_position};
+    const int64_t offset = self->asked->query.value;
+    self->query = (struct broker_offset_query){.query = {.subject = BROKER_OFFSET_TO_POSITION,
+                                                         .value = offset == -1 ? INT64_MAX : offset,
+                                                         .reads_uncommitted = true},
+                                               .done = on_position};
     broker_offsets_query(self->topic, &self->query);
 }
 
@@ -139,9 +138,9 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     if (err) return arrival_end(self, err);
     self->below = query->answer.offset + self->partial;
     if (self->below <= query->answer.bounds.start) return arrival_end(self, RT_OK);
-    *query = (struct broker_offset_query){.access_query = {.subject = BROKER_OFFSET_DELETE_BELOW,
-                                                           .value = self->below,
-                                                           .reads_uncommitted = true},
+    *query = (struct broker_offset_query){.query = {.subject = BROKER_OFFSET_DELETE_BELOW,
+                                                    .value = self->below,
+                                                    .reads_uncommitted = true},
                                           .done = on_deleted};
     broker_offsets_query(self->topic, query);
 }
@@ -150,9 +149,8 @@ static void offset_query(struct cut *self) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     if (self->done < broker_ledger_list_first(spans)) return arrival_end(self, RT_OK);  // trimmed
     self->query = (struct broker_offset_query){
-        .access_query = {BROKER_OFFSET_BEHIND_POSITION,
-                         .position = broker_position_of(spans, self->done),
-                         .reads_uncommitted = true},
+        .query = {BROKER_OFFSET_BEHIND_POSITION, .position = broker_position_of(spans, self->done),
+                  .reads_uncommitted = true},
         .done = on_offset};
     broker_offsets_query(self->topic, &self->query);
 }

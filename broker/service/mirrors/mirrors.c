@@ -191,13 +191,12 @@ static void on_topic_loaded(struct broker_wait *wait, rt_err err) {
     // must not pass deleted records either, which another cluster may still have.
     const bool avoids_store =
         !topic->settings.replicates || (mirror && !replication_position_is_replicated(mirror));
-    move->query =
-        (struct broker_offset_query){.access_query = {.subject = BROKER_OFFSET_TO_POSITION,
-                                                      .value = move->state.offset,
-                                                      .reads_uncommitted = true,
-                                                      .avoids_store = avoids_store,
-                                                      .finds_deleted = !avoids_store},
-                                     .done = on_position};
+    move->query = (struct broker_offset_query){.query = {.subject = BROKER_OFFSET_TO_POSITION,
+                                                         .value = move->state.offset,
+                                                         .reads_uncommitted = true,
+                                                         .avoids_store = avoids_store,
+                                                         .finds_deleted = !avoids_store},
+                                               .done = on_position};
     broker_offsets_query(topic, &move->query);
 }
 

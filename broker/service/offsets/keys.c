@@ -52,8 +52,7 @@ static void hit_offsets_find(struct serving *self) {
     struct proto_ml_position before = self->found[self->numbered % BROKER_KEY_HITS_MAX].position;
     before.entry--;
     self->query = (struct broker_offset_query){
-        .access_query = {.subject = BROKER_OFFSET_BEHIND_POSITION, .position = before},
-        .done = on_offset};
+        .query = {.subject = BROKER_OFFSET_BEHIND_POSITION, .position = before}, .done = on_offset};
     broker_offsets_query(self->search.topic, &self->query);
 }
 

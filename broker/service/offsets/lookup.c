@@ -52,7 +52,7 @@ static void visit_return(struct visit *visit, enum broker_offset_outcome outcome
 
 static void on_query_done(struct broker_offset_query *query, rt_err err) {
     struct visit *visit = rt_container_of(query, struct visit, query);
-    bool deletes = query->access_query.subject == BROKER_OFFSET_DELETE_BELOW;
+    bool deletes = query->query.subject == BROKER_OFFSET_DELETE_BELOW;
     if (deletes && err == RT_EINVAL) return visit_return(visit, BROKER_OFFSETS_OUT_OF_RANGE);
     if (deletes && err == RT_EUNSUPPORTED) return visit_return(visit, BROKER_OFFSETS_READ_ONLY);
     visit_return(visit, service_offsets_query_outcome(err));
@@ -65,7 +65,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     if (visit->only_looks && !broker_topic_is_read_by_offset(wait->topic) &&
         !broker_offsets_bounds(wait->topic, &bounds))
         return visit_return(visit, BROKER_OFFSETS_NONE);
-    if (visit->query.access_query.subject == BROKER_OFFSET_DELETE_BELOW)
+    if (visit->query.query.subject == BROKER_OFFSET_DELETE_BELOW)
         return broker_log_start_raise(visit->far, wait->topic, &visit->query);
     broker_offsets_query(wait->topic, &visit->query);
 }
@@ -86,8 +86,7 @@ void broker_offset_lookup_start(struct broker_service *service, const struct bro
     visit->lookup = lookup;
     visit->only_looks = lookup->only_looks;
     visit->wait.done = on_loaded;
-    visit->query =
-        (struct broker_offset_query){.access_query = lookup->access_query, .done = on_query_done};
+    visit->query = (struct broker_offset_query){.query = lookup->query, .done = on_query_done};
     rt_buf_append(&visit->full_name, name->full);
     broker_service_ref(service);
     broker_deadline_start(&visit->deadline, service, LOOKUP_MAX_MS, on_deadline);

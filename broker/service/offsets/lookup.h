@@ -20,7 +20,7 @@ enum broker_offset_outcome {
 };
 
 struct broker_offset_lookup {
-    struct broker_offset_request access_query;
+    struct broker_offset_request query;
     bool only_looks;  // The topic gets no offsets, since they change its retention.
     // Runs once, in a later turn; it may free the struct.
     void (*done)(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome);

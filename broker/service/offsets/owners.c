@@ -106,22 +106,22 @@ static void lookup_serve(struct broker_remote_request *request) {
     struct rt_reader r = rt_reader_over(request->bytes);
     const uint8_t subject = rt_read_u8(&r);
     const uint8_t flags = rt_read_u8(&r);
-    struct broker_offset_request access_query = {.subject = subject,
-                                                 .reads_uncommitted = flags & READS_UNCOMMITTED,
-                                                 .avoids_store = flags & AVOIDS_STORE,
-                                                 .dates_next_record = flags & DATES_NEXT_RECORD,
-                                                 .by_publish_time = flags & BY_PUBLISH_TIME,
-                                                 .only_bisects = flags & ONLY_BISECTS};
-    access_query.value = number_read(&r);
-    access_query.position.ledger = number_read(&r);
-    access_query.position.entry = number_read(&r);
+    struct broker_offset_request query = {.subject = subject,
+                                          .reads_uncommitted = flags & READS_UNCOMMITTED,
+                                          .avoids_store = flags & AVOIDS_STORE,
+                                          .dates_next_record = flags & DATES_NEXT_RECORD,
+                                          .by_publish_time = flags & BY_PUBLISH_TIME,
+                                          .only_bisects = flags & ONLY_BISECTS};
+    query.value = number_read(&r);
+    query.position.ledger = number_read(&r);
+    query.position.entry = number_read(&r);
     if (subject == BROKER_OFFSET_DELETE_BELOW || subject > BROKER_OFFSET_LAST_TIERED)
         rt_reader_fail(&r);
     if (!broker_owner_call_is_valid(request, &r)) return;
     struct served_lookup *self = RT_NEW(struct served_lookup);
     self->request = request;
     self->lookup = (struct broker_offset_lookup){
-        .access_query = access_query, .only_looks = flags & ONLY_LOOKS, .done = on_looked_up};
+        .query = query, .only_looks = flags & ONLY_LOOKS, .done = on_looked_up};
     broker_offset_lookup_start(request->service, request->topic, &self->lookup);
 }
 
@@ -149,20 +149,20 @@ static void on_lookup_reply(struct broker_retried_call *call, const struct broke
 
 void broker_offset_lookup_at_owner(struct broker_service *service, const struct broker_name *name,
                                    struct broker_offset_lookup *lookup) {
-    const struct broker_offset_request *access_query = &lookup->access_query;
+    const struct broker_offset_request *query = &lookup->query;
     struct sent_lookup *self = RT_NEW(struct sent_lookup);
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
-    rt_write_u8(&w, (uint8_t)access_query->subject);
+    rt_write_u8(&w, (uint8_t)query->subject);
     rt_write_u8(&w, (uint8_t)((lookup->only_looks ? ONLY_LOOKS : 0) |
-                              (access_query->reads_uncommitted ? READS_UNCOMMITTED : 0) |
-                              (access_query->avoids_store ? AVOIDS_STORE : 0) |
-                              (access_query->dates_next_record ? DATES_NEXT_RECORD : 0) |
-                              (access_query->by_publish_time ? BY_PUBLISH_TIME : 0) |
-                              (access_query->only_bisects ? ONLY_BISECTS : 0)));
-    number_write(&w, access_query->value);
-    number_write(&w, access_query->position.ledger);
-    number_write(&w, access_query->position.entry);
+                              (query->reads_uncommitted ? READS_UNCOMMITTED : 0) |
+                              (query->avoids_store ? AVOIDS_STORE : 0) |
+                              (query->dates_next_record ? DATES_NEXT_RECORD : 0) |
+                              (query->by_publish_time ? BY_PUBLISH_TIME : 0) |
+                              (query->only_bisects ? ONLY_BISECTS : 0)));
+    number_write(&w, query->value);
+    number_write(&w, query->position.ledger);
+    number_write(&w, query->position.entry);
     self->lookup = lookup;
     self->service = service;
     self->call = (struct broker_retried_call){

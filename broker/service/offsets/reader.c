@@ -90,7 +90,7 @@ static enum broker_reader_state end_confirm(struct broker_offset_reader *self) {
     if (managed_ledger_is_shadow(self->base.topic->log)) return BROKER_READER_IDLE;  // it may lag
     struct confirmation *confirmation = RT_NEW(struct confirmation);
     confirmation->reader = self;
-    confirmation->query.access_query = (struct broker_offset_request){
+    confirmation->query.query = (struct broker_offset_request){
         .subject = BROKER_OFFSET_CONFIRMED_END, .reads_uncommitted = true};
     confirmation->query.done = on_confirmed;
     self->base.is_working = true;

@@ -17,7 +17,7 @@ struct serving {
     struct rt_arena arena;
 };
 
-struct access_query {
+struct query {
     struct service_txn_request txn;
     struct serving *serving;
     bool is_answered;
@@ -37,10 +37,10 @@ static void serving_end(struct serving *self) {
 // REQUESTS
 
 static void on_reply(struct service_request *request, const struct broker_refusal *refusal) {
-    struct access_query *access_query = rt_container_of(request, struct access_query, txn.request);
-    struct serving *self = access_query->serving;
-    access_query->is_answered = true;
-    self->order.txn = access_query->txn.txn;
+    struct query *query = rt_container_of(request, struct query, txn.request);
+    struct serving *self = query->serving;
+    query->is_answered = true;
+    self->order.txn = query->txn.txn;
     if (refusal && !self->refusal.why)
         self->refusal = (struct broker_refusal){
             refusal->reason, rt_arena_text(&self->arena, rt_bytes_of(refusal->why))};
@@ -49,9 +49,9 @@ static void on_reply(struct service_request *request, const struct broker_refusa
 static void on_released(struct service_request *request) {
     static const struct broker_refusal full = {BROKER_REASON_TOO_MANY_REQUESTS,
                                                "The coordinator has too many open transactions"};
-    struct access_query *access_query = rt_container_of(request, struct access_query, txn.request);
-    struct serving *self = access_query->serving;
-    if (!access_query->is_answered) on_reply(request, &full);
+    struct query *query = rt_container_of(request, struct query, txn.request);
+    struct serving *self = query->serving;
+    if (!query->is_answered) on_reply(request, &full);
     if (--self->requests == 0) self->next(self);
 }
 
@@ -63,14 +63,14 @@ static bool is_wanted(const struct service_txn_request *request) {
 static struct service_txn_request *txn_request_new(struct serving *self,
                                                    struct service_txn_request asked,
                                                    serving_step_fn *next) {
-    struct access_query *access_query = rt_arena_alloc(&self->arena, sizeof(*access_query));
+    struct query *query = rt_arena_alloc(&self->arena, sizeof(*query));
     asked.request = (struct service_request){on_reply, on_released};
     asked.txn = self->order.txn;
     asked.is_wanted = is_wanted;
-    *access_query = (struct access_query){.txn = asked, .serving = self};
+    *query = (struct query){.txn = asked, .serving = self};
     self->requests++;
     self->next = next;
-    return &access_query->txn;
+    return &query->txn;
 }
 
 static void coordinator_call(struct serving *self, struct service_txn_request asked,
@@ -133,10 +133,9 @@ static void outcome_deliver(struct serving *self) {
         .low_watermark = order->low_watermark,
         .topic = self->request->topic->full,
         .subscription = is_topic ? NULL : &order->participant.subscription};
-    struct service_txn_request *access_query =
+    struct service_txn_request *query =
         txn_request_new(self, (struct service_txn_request){0}, serving_end);
-    if (service_txn_deliver(self->request->service, &self->principal, &outcome,
-                            &access_query->request))
+    if (service_txn_deliver(self->request->service, &self->principal, &outcome, &query->request))
         serving_end(self);  // a topic that cannot exist has nothing to end
 }
 

@@ -93,9 +93,9 @@ void managed_close_record_write(struct managed_ledger *ledger, rt_err err) {
     managed_draft_write(&draft, on_final_record);
 }
 
-void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *on_final_record) {
-    assert(!ledger->is_closing && on_final_record);
+void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *closed) {
+    assert(!ledger->is_closing && closed);
     ledger->is_closing = true;
-    ledger->closed = on_final_record;
+    ledger->closed = closed;
     managed_run_later(ledger);
 }

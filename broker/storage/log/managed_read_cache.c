@@ -142,16 +142,16 @@ static void chunk_compact(struct managed_chunk *chunk, size_t size,
     rt_buf_reserve(&all, size);
     for (unsigned i = 0; i < chunk->count; i++)
         rt_buf_append(&all, rt_slice_bytes(chunk->entries[i].payload));
-    struct rt_slice entries_share = rt_slice_copy(
+    struct rt_slice copy = rt_slice_copy(
         rt_loop_slabs(loop), rt_flight_budget(loop, ledger->options.account), rt_buf_bytes(&all));
     for (unsigned i = 0; i < chunk->count; i++) {
         struct rt_slice *payload = &chunk->entries[i].payload;
         size_t own = payload->size;
         rt_slice_drop(payload);
-        *payload = rt_slice_sub(entries_share, offset, own);
+        *payload = rt_slice_sub(copy, offset, own);
         offset += own;
     }
-    rt_slice_drop(&entries_share);
+    rt_slice_drop(&copy);
     rt_buf_fini(&all);
 }
 

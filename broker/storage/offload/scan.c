@@ -240,16 +240,14 @@ static void scan_fail(struct offload_scan *scan, rt_err err) {
     scan->done(scan, err);
 }
 
-static void on_listed(struct object_list *objects_list, rt_err err) {
-    struct offload_scan *scan = rt_container_of(objects_list, struct offload_scan, list);
-    scan->why = objects_list->why;
+static void on_listed(struct object_list *list, rt_err err) {
+    struct offload_scan *scan = rt_container_of(list, struct offload_scan, list);
+    scan->why = list->why;
     if (err) return scan_fail(scan, err);
-    scan->objects =
-        rt_arena_zero(&scan->arena, objects_list->entry_count + 1, sizeof(*scan->objects));
-    scan->next =
-        objects_list->next ? rt_arena_text(&scan->arena, rt_bytes_of(objects_list->next)) : NULL;
-    for (size_t i = 0; i < objects_list->entry_count; i++) {
-        const struct object_entry *entry = &objects_list->entries[i];
+    scan->objects = rt_arena_zero(&scan->arena, list->entry_count + 1, sizeof(*scan->objects));
+    scan->next = list->next ? rt_arena_text(&scan->arena, rt_bytes_of(list->next)) : NULL;
+    for (size_t i = 0; i < list->entry_count; i++) {
+        const struct object_entry *entry = &list->entries[i];
         if (rt_bytes_starts_with(rt_bytes_of(entry->key), RT_BYTES_LITERAL(OFFLOAD_CLAIM_PREFIX)))
             continue;
         scan->objects[scan->count++] = (struct offload_scan_object){

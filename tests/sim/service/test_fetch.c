@@ -286,7 +286,7 @@ static void records_deletion_start(void *query) {
 
 static void records_delete_below(int64_t offset) {
     struct records_deletion deletion = {
-        .query = {.access_query = {BROKER_OFFSET_DELETE_BELOW, .value = offset},
+        .query = {.query = {BROKER_OFFSET_DELETE_BELOW, .value = offset},
                   .done = on_records_deleted}};
     cluster_run(cluster_topic(cluster_owner(TOPIC), TOPIC)->loop, records_deletion_start,
                 &deletion.query);

@@ -174,7 +174,7 @@ Test(sim_registry, an_answered_id_stays_with_its_schema, .description = TEST_SEE
 
 // AN OUTAGE
 
-struct access_query {
+struct query {
     struct rt_http_client http;
     const char *path, *body;
     int status;
@@ -182,22 +182,22 @@ struct access_query {
 };
 
 static void on_answered(struct rt_http_client *http, rt_err err) {
-    struct access_query *self = rt_container_of(http, struct access_query, http);
+    struct query *self = rt_container_of(http, struct query, http);
     self->status = err ? 0 : http->response.status;
     self->is_answered = true;
     rt_http_response_fini(&http->response);
 }
 
 static void query_start(void *argument) {
-    struct access_query *self = argument;
+    struct query *self = argument;
     request_start(&self->http, 0, self->path, self->body);
 }
 
 static int status_of(const char *path, const char *body) {
-    struct access_query access_query = {.http.done = on_answered, .path = path, .body = body};
-    cluster_run(cluster.user_loop, query_start, &access_query);
-    cluster_await(&access_query.is_answered);
-    return access_query.status;
+    struct query query = {.http.done = on_answered, .path = path, .body = body};
+    cluster_run(cluster.user_loop, query_start, &query);
+    cluster_await(&query.is_answered);
+    return query.status;
 }
 
 Test(sim_registry, without_the_metadata_a_known_id_is_served_and_no_other_is_called_absent) {
@@ -231,7 +231,7 @@ static void versions_register(const char *oldest, unsigned count) {
 // One tenant has a long series of comparisons, which fails at its end, and a crowd of others.
 Test(sim_registry, a_tenant_does_not_wait_for_the_comparisons_of_another) {
     enum { VERSIONS = 300, CROWD = 10, HEAD_START_MS = 10 };
-    static struct access_query heavy[1 + CROWD];
+    static struct query heavy[1 + CROWD];
     const char *const path = "/namespaces/light/main/subjects/s/versions";
     const char *const body = "{\"schema\":\"\\\"long\\\"\"}";
     cluster_open(1, flags);
@@ -240,10 +240,10 @@ Test(sim_registry, a_tenant_does_not_wait_for_the_comparisons_of_another) {
     cr_assert_eq(cluster_admin(0, "PUT", "/admin/v2/namespaces/light/main", NULL), 204);
     versions_register("string", VERSIONS);
     for (unsigned i = 0; i <= CROWD; i++) {
-        heavy[i] = (struct access_query){.http.done = on_answered,
-                                         .path = i ? "/compatibility/subjects/s/versions"
-                                                   : "/subjects/s/versions",
-                                         .body = body};
+        heavy[i] = (struct query){.http.done = on_answered,
+                                  .path = i ? "/compatibility/subjects/s/versions"
+                                            : "/subjects/s/versions",
+                                  .body = body};
         cluster_run(cluster.user_loop, query_start, &heavy[i]);
     }
     cluster_pass_ms(HEAD_START_MS);

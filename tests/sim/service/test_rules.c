@@ -117,9 +117,9 @@ static bool joins(struct client *self, const char *role, const char *group) {
                  (struct broker_access){.action = BROKER_CONSUME,
                                         .space = RT_BYTES_LITERAL("public/default"),
                                         .accepts_any_topic = true,
-                                        .access_query = {.resource = BROKER_ON_GROUP,
-                                                         .operation = BROKER_OP_READ,
-                                                         .name = rt_bytes_of(group)}});
+                                        .query = {.resource = BROKER_ON_GROUP,
+                                                  .operation = BROKER_OP_READ,
+                                                  .name = rt_bytes_of(group)}});
 }
 
 // `expected` has an x for each client whose grant was revoked.

@@ -214,17 +214,16 @@ Test(rules, any_topic_is_enough_unless_denials_cover_each_allowed_name) {
 
 Test(rules, a_right_on_the_cluster_counts_only_where_it_is_asked_for) {
     const char *text = "Allow Delete Cluster kafka-cluster; Deny Delete Topic a";
-    cr_expect_eq(ASK(text, "a", BROKER_MANAGE, .access_query.operation = BROKER_OP_DELETE), '+');
-    cr_expect_eq(
-        ASK(text, "__change_events", BROKER_MANAGE, .access_query.operation = BROKER_OP_DELETE),
-        '.');
+    cr_expect_eq(ASK(text, "a", BROKER_MANAGE, .query.operation = BROKER_OP_DELETE), '+');
+    cr_expect_eq(ASK(text, "__change_events", BROKER_MANAGE, .query.operation = BROKER_OP_DELETE),
+                 '.');
     cr_expect_eq(ASK(text, "a", BROKER_MANAGE,
-                     .access_query = {.resource = BROKER_ON_TOPIC, .operation = BROKER_OP_DELETE}),
+                     .query = {.resource = BROKER_ON_TOPIC, .operation = BROKER_OP_DELETE}),
                  '-');
     cr_expect_eq(ASK(text, NULL, BROKER_CONSUME,
-                     .access_query = {.resource = BROKER_ON_GROUP,
-                                      .operation = BROKER_OP_DESCRIBE,
-                                      .or_cluster = BROKER_OP_DESCRIBE}),
+                     .query = {.resource = BROKER_ON_GROUP,
+                               .operation = BROKER_OP_DESCRIBE,
+                               .or_cluster = BROKER_OP_DESCRIBE}),
                  '+');
 }
 
@@ -242,11 +241,9 @@ Test(rules, an_unknown_host_gets_the_denials_of_all_hosts_and_none_of_their_righ
 
 Test(rules, only_a_denial_of_a_topic_reaches_queues_and_mqtt_names) {
     for (enum broker_resource on = BROKER_ON_QUEUE; on <= BROKER_ON_MQTT; on++) {
-        const struct broker_request access_query = {.resource = on, .operation = BROKER_OP_READ};
-        cr_expect_eq(ASK("Deny Read Topic a", "a", BROKER_CONSUME, .access_query = access_query),
-                     '-');
-        cr_expect_eq(ASK("Deny Read Topic a", NULL, BROKER_CONSUME, .access_query = access_query),
-                     '.');
+        const struct broker_request query = {.resource = on, .operation = BROKER_OP_READ};
+        cr_expect_eq(ASK("Deny Read Topic a", "a", BROKER_CONSUME, .query = query), '-');
+        cr_expect_eq(ASK("Deny Read Topic a", NULL, BROKER_CONSUME, .query = query), '.');
     }
 }
 
@@ -255,13 +252,13 @@ Test(rules, a_pattern_is_not_matched_against_a_name_that_is_too_long_for_amqp) {
     struct broker_rules *rules = NULL;
     cr_assert(!parse("User:a", json_of("{'rabbitmq':[{'write':'^.+$','read':'.*'}]}"), &rules));
     const struct broker_subject subject = {.own = rules};
-    struct broker_access_request request = {.access_query = {.resource = BROKER_ON_EXCHANGE,
-                                                             .operation = BROKER_OP_WRITE,
-                                                             .name = RT_BYTES(name, 255)}};
+    struct broker_access_request request = {.query = {.resource = BROKER_ON_EXCHANGE,
+                                                      .operation = BROKER_OP_WRITE,
+                                                      .name = RT_BYTES(name, 255)}};
     cr_expect_eq(broker_rules_ask(&subject, &request).verdict, BROKER_RULES_ALLOW);
-    request.access_query.name.size++;
+    request.query.name.size++;
     cr_expect_eq(broker_rules_ask(&subject, &request).verdict, BROKER_RULES_OMIT);
-    request.access_query.operation = BROKER_OP_READ;
+    request.query.operation = BROKER_OP_READ;
     cr_expect_eq(broker_rules_ask(&subject, &request).verdict, BROKER_RULES_ALLOW);
     broker_rules_release(rules);
 }

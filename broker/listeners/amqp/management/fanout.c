@@ -14,7 +14,7 @@ struct visit {
     struct rt_task task;
     struct broker_remote_request *request;
     struct amqp_server *home, *asked;
-    json_t *access_query;
+    json_t *query;
     struct rt_buf answer;
 };
 
@@ -22,14 +22,14 @@ static void on_visit_over(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
     broker_remote_answer(visit->request, NULL, rt_buf_bytes(&visit->answer));
     broker_service_unref(visit->home->service);
-    json_decref(visit->access_query);
+    json_decref(visit->query);
     rt_buf_fini(&visit->answer);
     rt_free(visit);
 }
 
 static void facts_collect(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, task);
-    if (visit->asked->meters) amqp_facts_answer(visit->asked, visit->access_query, &visit->answer);
+    if (visit->asked->meters) amqp_facts_answer(visit->asked, visit->query, &visit->answer);
     rt_task_init(task, on_visit_over, HANDLER);
     rt_post(visit->home->loop, task);
 }
@@ -42,8 +42,8 @@ static void on_query(struct broker_remote_request *request) {
     struct visit *visit = RT_NEW(struct visit);
     visit->request = request;
     visit->home = server;
-    visit->access_query = amqp_object_parse(request->bytes, &why);
-    uint64_t loop = (uint64_t)json_integer_value(json_object_get(visit->access_query, "loop"));
+    visit->query = amqp_object_parse(request->bytes, &why);
+    uint64_t loop = (uint64_t)json_integer_value(json_object_get(visit->query, "loop"));
     visit->asked = &server->all[loop % server->service->count];
     broker_service_ref(server->service);
     rt_task_init(&visit->task, facts_collect, HANDLER);
@@ -70,7 +70,7 @@ struct round {
     struct broker_remote_brokers brokers;
     struct broker_fan_out fan_out;
     struct cursor *cursors;
-    json_t *access_query;
+    json_t *query;
 };
 
 static bool page_request(struct broker_fan_out *fan_out, size_t index,
@@ -78,11 +78,11 @@ static bool page_request(struct broker_fan_out *fan_out, size_t index,
     const struct round *round = rt_container_of(fan_out, struct round, fan_out);
     const struct cursor *cursor = &round->cursors[index];
     struct rt_buf text = {0};
-    json_object_set_new(round->access_query, "node", json_string(cursor->node));
-    amqp_member_set_count(round->access_query, "loop", cursor->loop);
-    amqp_member_set_count(round->access_query, "from", cursor->from);
-    amqp_member_set_count(round->access_query, "skip", cursor->skip);
-    rt_json_print(round->access_query, &text);
+    json_object_set_new(round->query, "node", json_string(cursor->node));
+    amqp_member_set_count(round->query, "loop", cursor->loop);
+    amqp_member_set_count(round->query, "from", cursor->from);
+    amqp_member_set_count(round->query, "skip", cursor->skip);
+    rt_json_print(round->query, &text);
     call->handler = HANDLER;
     call->broker = rt_bytes_of(cursor->broker);
     call->bytes = rt_arena_copy(scratch, rt_buf_bytes(&text));
@@ -149,13 +149,13 @@ void amqp_fanout_start(struct amqp_call *call, struct amqp_fanout fanout) {
         if ((scope->rights & fanout.rights) == fanout.rights)
             json_object_set_new(vhosts, scope->space, json_string(scope->name));
     }
-    json_t *access_query =
+    json_t *query =
         json_pack("{s:s*, s:o, s:s*, s:s*, s:O*}", "about", fanout.about, "vhosts", vhosts, "name",
                   fanout.name, "reason", fanout.reason, "ids", fanout.ids);
     *round = (struct round){.call = call,
                             .fanout = fanout,
                             .brokers = {.listener = AMQP_LISTENER, .done = on_brokers},
-                            .access_query = amqp_call_keep(call, access_query)};
+                            .query = amqp_call_keep(call, query)};
     call->facts = amqp_call_keep(call, json_array());
     amqp_call_await(call);
     broker_remote_brokers_list(call->server->service, &round->brokers);

@@ -18,7 +18,7 @@ struct broker_access amqp_right_access(enum amqp_right right, struct rt_bytes sp
     return (struct broker_access){
         .action = right == AMQP_RIGHT_WRITE ? BROKER_PRODUCE : BROKER_CONSUME,
         .space = space,
-        .access_query = {.resource = BROKER_ON_VHOST, .operation = BROKER_OP_CONNECT},
+        .query = {.resource = BROKER_ON_VHOST, .operation = BROKER_OP_CONNECT},
         .is_quiet = true};
 }
 

@@ -12,7 +12,7 @@ static struct broker_access access_of(const struct amqp_guard *guard, enum broke
     return (struct broker_access){
         .action = operation == BROKER_OP_READ ? BROKER_CONSUME : BROKER_PRODUCE,
         .space = amqp_vhost_space(guard->vhost),
-        .access_query = {.resource = resource, .operation = operation, .name = name}};
+        .query = {.resource = resource, .operation = operation, .name = name}};
 }
 
 static const char *operation_word(enum broker_operation operation) {
@@ -31,7 +31,7 @@ static bool refuse(struct amqp_guard *guard, const struct broker_access *access,
     if (guard->audits) broker_denial_audit(guard->principal, access);
     proto_amqp_error_set(&guard->error, PROTO_AMQP_ACCESS_REFUSED,
                          "%s access to %s '%.*s' in vhost '%s' refused for user '%.*s'",
-                         operation_word(access->access_query.operation), kind, AMQP_TEXT(object),
+                         operation_word(access->query.operation), kind, AMQP_TEXT(object),
                          amqp_vhost_name(guard->vhost), AMQP_TEXT(guard->user));
     return false;
 }
@@ -73,8 +73,8 @@ bool amqp_guard_publish(struct amqp_guard *guard, struct rt_bytes exchange) {
 static bool key_check(struct amqp_guard *guard, enum broker_operation operation,
                       struct rt_bytes exchange, struct rt_bytes key) {
     struct broker_access access = access_of(guard, BROKER_ON_ROUTING_KEY, operation, exchange);
-    access.access_query.key = key;
-    access.access_query.client = rt_bytes_of(amqp_vhost_name(guard->vhost));
+    access.query.key = key;
+    access.query.client = rt_bytes_of(amqp_vhost_name(guard->vhost));
     const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
     return verdict_permits(guard, verdict) || refuse(guard, &access, verdict, "topic", key);
 }

@@ -286,9 +286,9 @@ void amqp_permits_watch(struct amqp_subscriber *subscriber) {
     struct broker_name topic;
     struct broker_access access = {.action = BROKER_CONSUME,
                                    .space = rt_buf_bytes(&conn->space),
-                                   .access_query = {.resource = BROKER_ON_QUEUE,
-                                                    .operation = BROKER_OP_READ,
-                                                    .name = queue->address.name}};
+                                   .query = {.resource = BROKER_ON_QUEUE,
+                                             .operation = BROKER_OP_READ,
+                                             .name = queue->address.name}};
     if (conn->needs_no_grants) return;
     if (queue->topic.size && !broker_name_parse(queue->topic, &topic)) access.topic = &topic;
     subscriber->grant.revoked = on_reading_revoked;

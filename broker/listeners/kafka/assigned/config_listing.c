@@ -38,7 +38,7 @@ struct search {
     struct kafka_request *request;
     kafka_names_fn *done;
     struct broker_machine_call placing;
-    struct kafka_query access_query;
+    struct kafka_query query;
     uint32_t keys, asked_count, count;
     bool *is_asked;       // for each of the `count` coordinators
     struct rt_buf names;  // struct rt_bytes
@@ -52,9 +52,9 @@ static void search_end(struct search *self, int16_t error) {
 
 static void next_partition_find(struct search *self);
 
-static void on_answered(struct kafka_query *access_query, const struct broker_refusal *refusal,
+static void on_answered(struct kafka_query *query, const struct broker_refusal *refusal,
                         const void *answer) {
-    struct search *self = rt_container_of(access_query, struct search, access_query);
+    struct search *self = rt_container_of(query, struct search, query);
     const struct kafka_name_set *names = answer;
     if (refusal) return search_end(self, PROTO_KAFKA_REQUEST_TIMED_OUT);
     int16_t error = kafka_request_grow_memory(
@@ -77,16 +77,15 @@ static void on_partition_found(struct broker_machine_call *placing,
         return search_end(self, PROTO_KAFKA_REQUEST_TIMED_OUT);
     if (self->is_asked[placing->partition]) return next_partition_find(self);
     self->is_asked[placing->partition] = true;
-    self->access_query =
-        (struct kafka_query){.server = request->server,
-                             .call.remote = {.handler = HANDLER,
-                                             .key = placing->key,
-                                             .bytes = rt_bytes_of(request->conn->space)},
-                             .answer_table = &kafka_name_set_table,
-                             .arena = &request->arena,
-                             .call.retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
-                             .done = on_answered};
-    kafka_query_send(&self->access_query, NULL, NULL);
+    self->query = (struct kafka_query){.server = request->server,
+                                       .call.remote = {.handler = HANDLER,
+                                                       .key = placing->key,
+                                                       .bytes = rt_bytes_of(request->conn->space)},
+                                       .answer_table = &kafka_name_set_table,
+                                       .arena = &request->arena,
+                                       .call.retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
+                                       .done = on_answered};
+    kafka_query_send(&self->query, NULL, NULL);
 }
 
 static void next_partition_find(struct search *self) {

@@ -110,7 +110,7 @@ static void config_request_serve(struct broker_remote_request *request) {
 
 struct asking {
     struct kafka_config_call *call;
-    struct kafka_query access_query;
+    struct kafka_query query;
     struct rt_timer confirmation;
 };
 
@@ -119,11 +119,11 @@ static void change_confirm(struct rt_timer *timer) {
     call->done(call, 0, NULL);
 }
 
-static void on_answered(struct kafka_query *access_query, const struct broker_refusal *refusal,
+static void on_answered(struct kafka_query *query, const struct broker_refusal *refusal,
                         const void *answer) {
-    struct asking *self = rt_container_of(access_query, struct asking, access_query);
+    struct asking *self = rt_container_of(query, struct asking, query);
     struct kafka_config_call *call = self->call;
-    struct rt_arena *arena = access_query->arena;
+    struct rt_arena *arena = query->arena;
     if (refusal)
         return call->done(call,
                           refusal->reason == BROKER_REASON_NOT_ALLOWED
@@ -133,7 +133,7 @@ static void on_answered(struct kafka_query *access_query, const struct broker_re
     const struct config_answer *list = answer;
     if (list->changes_share_group) {
         uint64_t wait_ms = KAFKA_SHARE_CONFIGS_LIFE_MS + KAFKA_SHARE_CONFIGS_MARGIN_MS;
-        rt_timer_init(&self->confirmation, access_query->server->loop, change_confirm,
+        rt_timer_init(&self->confirmation, query->server->loop, change_confirm,
                       "kafka.group_configs");
         return rt_timer_after(&self->confirmation, wait_ms * RT_NS_PER_MS);
     }
@@ -144,7 +144,7 @@ static void on_answered(struct kafka_query *access_query, const struct broker_re
         enum kafka_group_setting setting = kafka_group_setting_find(list->pairs[i].name);
         if (setting != KAFKA_GROUP_SETTINGS)
             configs[call->config_count++] = kafka_group_setting_describe(
-                access_query->server->settings, setting, list->pairs[i].value, arena);
+                query->server->settings, setting, list->pairs[i].value, arena);
     }
     call->done(call, 0, NULL);
 }
@@ -189,7 +189,7 @@ static void on_access_checked(struct kafka_request *request, const enum kafka_ve
         return call->done(call, PROTO_KAFKA_INVALID_CONFIG,
                           rt_arena_optional_text(&request->arena, why.text));
     call->was_tried = changes.pairs_count && !changes.only_validates;
-    self->access_query = (struct kafka_query){
+    self->query = (struct kafka_query){
         .server = request->server,
         .call.remote = {.handler = HANDLER,
                         .key = coord_group_key(request->conn->space, call->name, &request->arena)},
@@ -197,7 +197,7 @@ static void on_access_checked(struct kafka_request *request, const enum kafka_ve
         .arena = &request->arena,
         .call.retry_ms = KAFKA_REQUEST_TIMEOUT_MS,
         .done = on_answered};
-    kafka_query_send(&self->access_query, &config_list_table, &changes);
+    kafka_query_send(&self->query, &config_list_table, &changes);
 }
 
 static void config_call_start(struct kafka_config_call *call) {

@@ -29,12 +29,11 @@ static void on_answered(struct broker_retried_call *call, const struct broker_re
     self->done(self, refusal, answer);
 }
 
-void kafka_query_send(struct kafka_query *access_query, const struct proto_kafka_table *table,
+void kafka_query_send(struct kafka_query *query, const struct proto_kafka_table *table,
                       const void *value) {
-    if (table)
-        access_query->call.remote.bytes = kafka_query_encode(table, value, access_query->arena);
-    access_query->call.done = on_answered;
-    broker_retried_call_start(access_query->server->service, &access_query->call);
+    if (table) query->call.remote.bytes = kafka_query_encode(table, value, query->arena);
+    query->call.done = on_answered;
+    broker_retried_call_start(query->server->service, &query->call);
 }
 
 const void *kafka_query_read(struct broker_remote_request *request,

@@ -18,11 +18,11 @@ struct kafka_query {
     const struct proto_kafka_table *answer_table;
     struct rt_arena *arena;  // of the answer
     // Runs once, in a later turn, with either a refusal or an answer.
-    void (*done)(struct kafka_query *access_query, const struct broker_refusal *refusal,
+    void (*done)(struct kafka_query *query, const struct broker_refusal *refusal,
                  const void *answer);
 };
 // If `table` is NULL, the call has no payload.
-void kafka_query_send(struct kafka_query *access_query, const struct proto_kafka_table *table,
+void kafka_query_send(struct kafka_query *query, const struct proto_kafka_table *table,
                       const void *value);
 
 struct rt_bytes kafka_query_encode(const struct proto_kafka_table *table, const void *value,

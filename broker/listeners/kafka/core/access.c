@@ -117,9 +117,9 @@ struct access_check {
 static struct broker_access next_access(const struct access_check *check) {
     if (!check->lists_operations) return check->accesses[check->at];
     struct broker_access access = check->accesses[check->at / OPERATIONS];
-    struct broker_request *access_query = &access.access_query;
-    access_query->operation = operations_of[access_query->resource][check->at % OPERATIONS];
-    access.action = broker_action_of(access_query->resource, access_query->operation);
+    struct broker_request *query = &access.query;
+    query->operation = operations_of[query->resource][check->at % OPERATIONS];
+    access.action = broker_action_of(query->resource, query->operation);
     access.is_quiet = true;
     return access;
 }
@@ -136,7 +136,7 @@ static void check_end(struct kafka_request *request) {
 
 static bool next_access_lacks_owner(const struct access_check *check) {
     return !check->lists_operations &&
-           check->accesses[check->at].access_query.resource > BROKER_ON_TOPIC &&
+           check->accesses[check->at].query.resource > BROKER_ON_TOPIC &&
            broker_access_lacks_owner(&check->request->conn->principal, &check->accesses[check->at]);
 }
 
@@ -300,7 +300,7 @@ static void namespace_find(struct access_check *check) {
 static void check_start(struct kafka_request *request, const struct broker_access *accesses,
                         size_t count, bool lists_operations, kafka_verdicts_fn *done) {
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));
-    enum broker_resource resource = count ? accesses->access_query.resource : BROKER_ON_DEFAULT;
+    enum broker_resource resource = count ? accesses->query.resource : BROKER_ON_DEFAULT;
     if (lists_operations) count *= OPERATIONS;
     *check = (struct access_check){
         .request = request,

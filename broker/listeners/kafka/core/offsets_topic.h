@@ -15,7 +15,7 @@
 struct kafka_offsets_read {
     struct rt_bytes space;
     uint32_t partition;
-    struct broker_offset_request access_query;  // of ListOffsets or OffsetForLeaderEpoch
+    struct broker_offset_request query;  // of ListOffsets or OffsetForLeaderEpoch
     bool fetches;  // in place of a request: the records from the offset `question.value` on
     size_t bytes_max;
     bool takes_large_record;  // the first one may exceed `bytes_max`

@@ -49,7 +49,7 @@ static void read_start(struct reading *self, const struct broker_name *name) {
     self->read = (struct kafka_offsets_read){
         .space = broker_name_namespace(name),
         .partition = (uint32_t)partition->key.index,
-        .access_query.value = partition->offset,
+        .query.value = partition->offset,
         .fetches = true,
         .bytes_max = partition->bytes_max < left ? partition->bytes_max : left,
         .takes_large_record = !self->bytes,

@@ -69,7 +69,7 @@ static void internal_topic_query(struct errand *errand) {
     *self = (struct internal_errand){
         {.space = broker_name_namespace(&targets->lookup.topics[errand->topic].name),
          .partition = (uint32_t)errand->partition,
-         .access_query = errand->lookup.access_query,
+         .query = errand->lookup.query,
          .done = on_internal_answer},
         errand};
     topic->read(topic->machines, &self->read);
@@ -87,7 +87,7 @@ static int16_t lookup_begin(struct errand *errand) {
     struct errands *all = errand->all;
     const struct kafka_request *request = all->targets.request;
     if (*errand->error || !errand->offset) return *errand->error;
-    if (errand->lookup.access_query.subject == BROKER_OFFSET_DELETE_BELOW &&
+    if (errand->lookup.query.subject == BROKER_OFFSET_DELETE_BELOW &&
         !all->targets.lookup.topics[errand->topic].configs.deletes)
         return PROTO_KAFKA_POLICY_VIOLATION;
     if (request->conn->is_closed || rt_loop_now(request->server->loop) > all->deadline_ns)
@@ -105,12 +105,12 @@ static int16_t lookup_begin(struct errand *errand) {
 static void deletions_audit(const struct errands *all) {
     struct kafka_request *request = all->targets.request;
     for (const struct errand *errand = all->items; errand < all->items + all->count; errand++) {
-        const struct broker_offset_request *access_query = &errand->lookup.access_query;
-        if (access_query->subject == BROKER_OFFSET_DELETE_BELOW && errand->lookup.done)
-            kafka_change_audit(request, "topic", errand->name.full,
-                               rt_arena_print(&request->arena, "below offset %lld",
-                                              (long long)access_query->value),
-                               *errand->error);
+        const struct broker_offset_request *query = &errand->lookup.query;
+        if (query->subject == BROKER_OFFSET_DELETE_BELOW && errand->lookup.done)
+            kafka_change_audit(
+                request, "topic", errand->name.full,
+                rt_arena_print(&request->arena, "below offset %lld", (long long)query->value),
+                *errand->error);
     }
 }
 
@@ -164,26 +164,26 @@ static struct errand *lookup_add(struct errands *all, size_t topic, int32_t part
 static void offset_query_choose(struct errand *errand, int64_t timestamp, int16_t version) {
     static const int16_t since[] = {
         [-LARGEST_TIMESTAMP] = 7, [-EARLIEST_LOCAL] = 8, [-LATEST_TIERED] = 9};
-    struct broker_offset_request *access_query = &errand->lookup.access_query;
+    struct broker_offset_request *query = &errand->lookup.query;
     const bool asks_lag =
         !errand->all->targets.request->conn->endpoint && timestamp < KAFKA_LAG_FROM / 2;
-    access_query->value = asks_lag ? timestamp - KAFKA_LAG_FROM : timestamp;
+    query->value = asks_lag ? timestamp - KAFKA_LAG_FROM : timestamp;
     if (asks_lag)
-        access_query->subject = BROKER_OFFSET_LAG;
+        query->subject = BROKER_OFFSET_LAG;
     else if (timestamp >= 0)
-        access_query->subject = BROKER_OFFSET_AT_TIME;
+        query->subject = BROKER_OFFSET_AT_TIME;
     else if (timestamp < LATEST_TIERED || version < since[-timestamp])
         *errand->error = PROTO_KAFKA_UNSUPPORTED_VERSION;
     else if (timestamp == LATEST)
-        access_query->subject = BROKER_OFFSET_END;
+        query->subject = BROKER_OFFSET_END;
     else if (timestamp == LARGEST_TIMESTAMP)
-        access_query->subject = BROKER_OFFSET_AT_LARGEST_TIME;
+        query->subject = BROKER_OFFSET_AT_LARGEST_TIME;
     else if (timestamp == EARLIEST)
-        access_query->subject = BROKER_OFFSET_START;
+        query->subject = BROKER_OFFSET_START;
     else if (timestamp == EARLIEST_LOCAL)
-        access_query->subject = BROKER_OFFSET_LOCAL_START;
+        query->subject = BROKER_OFFSET_LOCAL_START;
     else
-        access_query->subject = BROKER_OFFSET_LAST_TIERED;
+        query->subject = BROKER_OFFSET_LAST_TIERED;
 }
 
 static void listed_topic_add(struct errands *all, size_t index,
@@ -202,7 +202,7 @@ static void listed_topic_add(struct errands *all, size_t index,
         errand->offset = &out->partitions[i].offset;
         errand->leader_epoch = topic->partitions[i].current_leader_epoch;
         errand->timestamp = &out->partitions[i].timestamp;
-        errand->lookup.access_query.reads_uncommitted = !body->isolation_level;
+        errand->lookup.query.reads_uncommitted = !body->isolation_level;
         offset_query_choose(errand, topic->partitions[i].timestamp, request->header.api_version);
     }
 }
@@ -242,7 +242,7 @@ static void epoch_topic_add(struct errands *all, size_t index,
         if (topic->partitions[i].leader_epoch < 0) continue;
         out->partitions[i].leader_epoch = topic->partitions[i].leader_epoch;
         errand->offset = &out->partitions[i].end_offset;
-        errand->lookup.access_query = (struct broker_offset_request){
+        errand->lookup.query = (struct broker_offset_request){
             .subject = BROKER_OFFSET_CONFIRMED_END, .reads_uncommitted = true};
     }
 }
@@ -258,7 +258,7 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
                                        body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++) epoch_topic_add(all, i, &response->topics[i]);
     struct broker_access access = broker_topic_access(NULL, BROKER_OP_DESCRIBE);
-    access.access_query.or_cluster = BROKER_OP_CLUSTER_ACTION;
+    access.query.or_cluster = BROKER_OP_CLUSTER_ACTION;
     kafka_targets_find(&all->targets, access, on_targets);
 }
 
@@ -279,10 +279,9 @@ static void deletion_topic_add(struct errands *all, size_t index,
         out->partitions[i].low_watermark = -1;
         errand->error = &out->partitions[i].error_code;
         errand->offset = &out->partitions[i].low_watermark;
-        errand->lookup.access_query =
-            (struct broker_offset_request){.subject = BROKER_OFFSET_DELETE_BELOW,
-                                           .value = topic->partitions[i].offset,
-                                           .reads_uncommitted = true};
+        errand->lookup.query = (struct broker_offset_request){.subject = BROKER_OFFSET_DELETE_BELOW,
+                                                              .value = topic->partitions[i].offset,
+                                                              .reads_uncommitted = true};
     }
 }
 

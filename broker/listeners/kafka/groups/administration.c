@@ -171,7 +171,7 @@ static void on_listed(struct kafka_request *request, int16_t error) {
     for (size_t i = 0; i < count; i++) {
         accesses[i] =
             kafka_group_access(request->conn, response->groups[i].group_id, BROKER_OP_DESCRIBE);
-        accesses[i].access_query.or_cluster = BROKER_OP_DESCRIBE;
+        accesses[i].query.or_cluster = BROKER_OP_DESCRIBE;
         accesses[i].is_quiet = true;
     }
     kafka_request_check_access(request, accesses, count, on_list_verdicts);

@@ -40,15 +40,14 @@ static void lease_request_serve(struct broker_remote_request *request) {
     if (!request->topic->is_persistent)
         return kafka_query_refuse(request, BROKER_REASON_TOPIC_NAME, "The topic is not persistent");
     struct rt_arena arena = {0};
-    const struct stop_request *access_query =
-        kafka_query_read(request, &stop_request_table, &arena);
-    if (access_query) {
+    const struct stop_request *query = kafka_query_read(request, &stop_request_table, &arena);
+    if (query) {
         struct broker_lease_order order = {
-            .act = access_query->resets ? BROKER_LEASE_RESET : BROKER_LEASE_DESCRIBE,
-            .subscription = kafka_share_subscription(access_query->group, &arena),
-            .born_ms = access_query->born_ms,
-            .start.value = access_query->offset};
-        if (access_query->deletes) order.act = BROKER_LEASE_DELETE;
+            .act = query->resets ? BROKER_LEASE_RESET : BROKER_LEASE_DESCRIBE,
+            .subscription = kafka_share_subscription(query->group, &arena),
+            .born_ms = query->born_ms,
+            .start.value = query->offset};
+        if (query->deletes) order.act = BROKER_LEASE_DELETE;
         struct serving *self = RT_NEW(struct serving);
         *self = (struct serving){.call.done = on_served, .request = request};
         broker_lease_call_start(request->service, request->topic, &order, &self->call);
@@ -74,13 +73,13 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     const struct kafka_fanout *self = rt_container_of(fan_out, struct kafka_fanout, fan_out);
     const struct kafka_fanout_target *target = &self->targets[index];
     if (self->is_undecided) return false;
-    const struct stop_request access_query = {self->group, self->act == BROKER_LEASE_RESET,
-                                              self->act == BROKER_LEASE_DELETE,
-                                              target->stop->offset, self->born_ms};
+    const struct stop_request query = {self->group, self->act == BROKER_LEASE_RESET,
+                                       self->act == BROKER_LEASE_DELETE, target->stop->offset,
+                                       self->born_ms};
     call->handler = HANDLER;
     call->topic =
         kafka_topic_partition_name(target->topic, (uint32_t)target->stop->partition, scratch).full;
-    call->bytes = kafka_query_encode(&stop_request_table, &access_query, scratch);
+    call->bytes = kafka_query_encode(&stop_request_table, &query, scratch);
     return true;
 }
 

@@ -61,16 +61,16 @@ static void terms_cache(struct kafka_share_conn *conn, struct rt_bytes group,
 }
 
 // While the coordinator is unreachable, the cached terms stay in force.
-static void on_answered(struct kafka_query *access_query, const struct broker_refusal *refusal,
+static void on_answered(struct kafka_query *query, const struct broker_refusal *refusal,
                         const void *answer) {
     struct kafka_share_terms_query *query =
-        rt_container_of(access_query, struct kafka_share_terms_query, access_query);
+        rt_container_of(query, struct kafka_share_terms_query, query);
     struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
     struct rt_account *account = broker_principal_account(&query->request->conn->principal);
     if (!refusal) terms_cache(conn, query->group, answer);
-    rt_charge_set(&conn->terms_charge, rt_state_budget(access_query->server->loop, account),
+    rt_charge_set(&conn->terms_charge, rt_state_budget(query->server->loop, account),
                   conn->terms_arena.used_bytes);
-    conn->terms_ns = rt_loop_now(access_query->server->loop);
+    conn->terms_ns = rt_loop_now(query->server->loop);
     query->done(query->request, conn->terms);
 }
 
@@ -88,7 +88,7 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
     struct kafka_share_conn *conn = kafka_share_conn_of(request->conn);
     if (!rt_bytes_equal(conn->terms_group, query->group)) conn->terms = NULL;
     if (cached_terms_suffice(conn, query)) return query->done(request, conn->terms);
-    query->access_query =
+    query->query =
         (struct kafka_query){.server = request->server,
                              .call.remote = {.handler = HANDLER,
                                              .key = coord_group_key(request->conn->space,
@@ -97,5 +97,5 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
                              .arena = &request->arena,
                              .call.retry_ms = conn->terms ? 0 : TIMEOUT_MS,
                              .done = on_answered};
-    kafka_query_send(&query->access_query, NULL, NULL);
+    kafka_query_send(&query->query, NULL, NULL);
 }

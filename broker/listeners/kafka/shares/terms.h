@@ -31,7 +31,7 @@ struct kafka_share_terms_query {
     // Runs now or later. `terms` lives as long as the request, and is NULL if they are not known.
     void (*done)(struct kafka_request *request, const struct kafka_share_terms *terms);
 
-    struct kafka_query access_query;  // private
+    struct kafka_query query;  // private
 };
 void kafka_share_terms_find(struct kafka_share_terms_query *query);
 

@@ -187,7 +187,7 @@ void kafka_create_topics_handle(struct kafka_request *request) {
     struct administration *self =
         administration_new(request, body->topics_count, BROKER_OP_CREATE, topic_create);
     if (!self) return;
-    self->subject.access.access_query.or_cluster = BROKER_OP_CREATE;
+    self->subject.access.query.or_cluster = BROKER_OP_CREATE;
     self->subject.also = broker_topic_access(NULL, BROKER_OP_DESCRIBE_CONFIGS);
     self->subject.also.is_quiet = true;
     response->topics =
@@ -292,8 +292,8 @@ void kafka_delete_topics_handle(struct kafka_request *request) {
         administration_new(request, count, BROKER_OP_DESCRIBE, topic_delete);
     if (!self) return;
     self->subject.also = broker_topic_access(NULL, BROKER_OP_DELETE);
-    self->subject.access.access_query.or_cluster = BROKER_OP_DELETE;
-    self->subject.also.access_query.or_cluster = BROKER_OP_DELETE;
+    self->subject.access.query.or_cluster = BROKER_OP_DELETE;
+    self->subject.also.query.or_cluster = BROKER_OP_DELETE;
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
     response->responses = PROTO_KAFKA_NEW(&request->arena, delete_topics_response_topic, count);
     response->responses_count = count;

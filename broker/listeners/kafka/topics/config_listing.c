@@ -66,7 +66,7 @@ static void on_group_verdicts(struct kafka_request *request, const enum kafka_ve
         if (verdicts[i] == KAFKA_UNDECIDED)
             return listing_end(request, PROTO_KAFKA_REQUEST_TIMED_OUT);
         if (verdicts[i] == KAFKA_PERMITTED)
-            resource_add(self, KAFKA_RESOURCE_GROUP, self->groups[i].access_query.name);
+            resource_add(self, KAFKA_RESOURCE_GROUP, self->groups[i].query.name);
     }
     next_type_list(request);
 }
@@ -79,7 +79,7 @@ static void on_groups(struct kafka_request *request, int16_t error, const struct
     self->groups = rt_arena_zero(&request->arena, self->group_count + 1, sizeof(*self->groups));
     for (size_t i = 0; i < self->group_count; i++) {
         self->groups[i] = kafka_group_access(request->conn, names[i], BROKER_OP_DESCRIBE);
-        self->groups[i].access_query.or_cluster = BROKER_OP_DESCRIBE_CONFIGS;
+        self->groups[i].query.or_cluster = BROKER_OP_DESCRIBE_CONFIGS;
         self->groups[i].is_quiet = true;
     }
     kafka_request_check_access(request, self->groups, self->group_count, on_group_verdicts);

@@ -214,7 +214,7 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
     struct broker_access access =
         broker_topic_access(&call->view.lookup.topics[call->at].name, BROKER_OP_CREATE);
     access.action = BROKER_LOOKUP;
-    access.access_query.or_cluster = BROKER_OP_CREATE;
+    access.query.or_cluster = BROKER_OP_CREATE;
     kafka_request_check_one(call->view.request, access, on_creation_verdict);
 }
 

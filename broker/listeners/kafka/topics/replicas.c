@@ -134,7 +134,7 @@ static void on_altering_verdict(struct kafka_request *request, const enum kafka_
                                            .ended = on_ended,
                                            .access = broker_topic_access(NULL, BROKER_OP_ALTER),
                                            .audits = true};
-    self->subject.access.access_query.or_cluster = BROKER_OP_ALTER;
+    self->subject.access.query.or_cluster = BROKER_OP_ALTER;
     response->allow_replication_factor_change = body->allow_replication_factor_change;
     response->responses_count = body->topics_count;
     response->responses = PROTO_KAFKA_NEW(

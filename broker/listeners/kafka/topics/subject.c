@@ -79,7 +79,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     if (err || subject->request->server->is_stopping) return end_undecided(subject);
     subject->also.topic = &subject->topic.name;
     err = RT_EACCESS;
-    if (subject->also.access_query.operation)
+    if (subject->also.query.operation)
         err = broker_permission_decide_further(permission, &subject->request->conn->principal,
                                                &subject->also);
     if (err && err != RT_EACCESS) return end_undecided(subject);

@@ -54,7 +54,7 @@ static void on_topics(struct kafka_lookup *lookup) {
         const struct broker_name *name = &lookup->topics[i].name;
         if (!name->full.size) continue;
         accesses[count] = broker_topic_access(name, BROKER_OP_DESCRIBE);
-        accesses[count].access_query.or_cluster = view->or_cluster;
+        accesses[count].query.or_cluster = view->or_cluster;
         accesses[count++].is_quiet = lookup->lists;
     }
     kafka_request_check_access(view->request, accesses, count, on_verdicts);

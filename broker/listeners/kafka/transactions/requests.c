@@ -95,7 +95,7 @@ static struct broker_access producer_access(const struct kafka_conn *conn, struc
     struct broker_access access = broker_topic_access(NULL, BROKER_OP_WRITE);
     access.space = rt_bytes_of(conn->space);
     access.accepts_any_topic = true;
-    access.access_query.or_cluster = BROKER_OP_IDEMPOTENT_WRITE;
+    access.query.or_cluster = BROKER_OP_IDEMPOTENT_WRITE;
     return access;
 }
 

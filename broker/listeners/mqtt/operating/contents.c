@@ -36,8 +36,8 @@ static void on_items(struct mqtt_job *job) {
 static void listing_continue(struct mqtt_job *job, const char *cursor) {
     const struct listing *listing = job->state;
     size_t room = listing->limit - json_array_size(job->result);
-    json_object_set_new(job->access_query, "cursor", json_string(cursor));
-    json_object_set_new(job->access_query, "limit", json_integer((json_int_t)room));
+    json_object_set_new(job->query, "cursor", json_string(cursor));
+    json_object_set_new(job->query, "limit", json_integer((json_int_t)room));
     mqtt_job_ask_shard(job, listing->ask, listing->shard, on_items);
 }
 
@@ -77,9 +77,9 @@ void mqtt_job_list_sessions(struct mqtt_job *job) {
 void mqtt_job_list_retained(struct mqtt_job *job) {
     // No MQTT filter matches all names, so "all" is set. A shard that does not know "all" uses "#",
     // the nearest filter.
-    if (!json_object_get(job->access_query, "filter"))
-        json_object_update_new(job->access_query, json_pack("{ss sb}", "filter", "#", "all", true));
-    if (!proto_mqtt_filter_is_valid(mqtt_json_text(job->access_query, "filter")))
+    if (!json_object_get(job->query, "filter"))
+        json_object_update_new(job->query, json_pack("{ss sb}", "filter", "#", "all", true));
+    if (!proto_mqtt_filter_is_valid(mqtt_json_text(job->query, "filter")))
         return mqtt_job_refuse(
             job, BROKER_MANAGE_MALFORMED,
             "filter must be an MQTT topic filter, such as fleet/+/state or fleet/#");
@@ -97,7 +97,7 @@ static void on_session(struct mqtt_job *job) {
 }
 
 void mqtt_job_get_session(struct mqtt_job *job) {
-    json_object_del(job->access_query, "topic");
+    json_object_del(job->query, "topic");
     mqtt_job_ask_session(job, "session", on_session);
 }
 
@@ -118,7 +118,7 @@ void mqtt_job_end_session(struct mqtt_job *job) {
 static const char no_retained[] = "The topic has no retained message";
 
 static void retained_query(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
-    const struct rt_bytes name = mqtt_json_text(job->access_query, "topic");
+    const struct rt_bytes name = mqtt_json_text(job->query, "topic");
     if (!proto_mqtt_name_is_valid(name))
         return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
                                "topic must be an MQTT topic without wildcards");

@@ -7,7 +7,7 @@
 #include "proto/mqtt/names.h"
 
 static enum broker_operation operation_of(const struct mqtt_job *job) {
-    const struct rt_bytes action = mqtt_json_text(job->access_query, "action");
+    const struct rt_bytes action = mqtt_json_text(job->query, "action");
     const enum broker_operation named = broker_operation_named(action);
     if (named) return named;
     return rt_bytes_equal(action, RT_BYTES_LITERAL("consume")) ? BROKER_OP_READ : BROKER_OP_WRITE;
@@ -15,7 +15,7 @@ static enum broker_operation operation_of(const struct mqtt_job *job) {
 
 static rt_err operation_check(const struct mqtt_job *job, const struct mqtt_actor *actor) {
     const struct mqtt_rules *rules = job->watch.rules;
-    const struct mqtt_message message = {.topic = mqtt_json_text(job->access_query, "name"),
+    const struct mqtt_message message = {.topic = mqtt_json_text(job->query, "name"),
                                          .published_ms = UINT64_MAX};
     switch ((int)operation_of(job)) {
     case BROKER_OP_CONNECT: return mqtt_check_connect(rules, actor);
@@ -41,9 +41,9 @@ static const char *reason_of(const struct mqtt_rules *rules, const struct mqtt_a
 
 static void decision_report(struct mqtt_job *job) {
     struct broker_access_cache access_cache = {
-        .host = broker_host_of(json_string_value(json_object_get(job->access_query, "host")))};
-    struct mqtt_actor actor = {.client = mqtt_json_text(job->access_query, "client"),
-                               .role = mqtt_json_text(job->access_query, "role"),
+        .host = broker_host_of(json_string_value(json_object_get(job->query, "host")))};
+    struct mqtt_actor actor = {.client = mqtt_json_text(job->query, "client"),
+                               .role = mqtt_json_text(job->query, "role"),
                                .access_cache = &access_cache};
     if (!actor.role.size) actor.role = rt_bytes_of(job->server->config->anonymous_role);
     const rt_err err = operation_check(job, &actor);
@@ -64,7 +64,7 @@ static void decision_report(struct mqtt_job *job) {
 }
 
 void mqtt_job_decide(struct mqtt_job *job) {
-    const struct rt_bytes name = mqtt_json_text(job->access_query, "name");
+    const struct rt_bytes name = mqtt_json_text(job->query, "name");
     const enum broker_operation operation = operation_of(job);
     if (operation == BROKER_OP_SUBSCRIBE
             ? !proto_mqtt_filter_is_valid(name)

@@ -331,10 +331,10 @@ static void explanation_report(struct mqtt_job *job) {
     const json_t *answer = json_array_get(job->answers, 0);
     json_t *session = json_object_get(answer, "session"), *findings = json_array();
     const json_t *subscriptions = json_object_get(session, "subscriptions");
-    const char *topic = text_of(job->access_query, "topic");
-    const struct rt_bytes given_role = mqtt_json_text(job->access_query, "role");
+    const char *topic = text_of(job->query, "topic");
+    const struct rt_bytes given_role = mqtt_json_text(job->query, "role");
     struct broker_access_cache access_cache = {.is_absent = true};
-    const struct mqtt_actor device = {.client = mqtt_json_text(job->access_query, "clientId"),
+    const struct mqtt_actor device = {.client = mqtt_json_text(job->query, "clientId"),
                                       .role =
                                           session ? mqtt_json_text(session, "role") : given_role,
                                       .role_list = mqtt_json_text(answer, "roleList"),
@@ -350,7 +350,7 @@ static void explanation_report(struct mqtt_job *job) {
                     "The session belongs to another role. End it, or the device is refused.");
     if (refusal == RT_EACCESS)
         refusal_finding_add(findings, "mayNotConnect", &access_cache.ruling,
-                            "connect with the client id", text_of(job->access_query, "clientId"));
+                            "connect with the client id", text_of(job->query, "clientId"));
     if (*topic) filter_check(findings, rules, actor, topic);
     for (size_t i = 0; !*topic && i < json_array_size(subscriptions); i++)
         filter_check(findings, rules, actor, text_of(json_array_get(subscriptions, i), "filter"));
@@ -366,7 +366,7 @@ static void explanation_gather(struct mqtt_job *job) {
 }
 
 void mqtt_job_explain(struct mqtt_job *job) {
-    const struct rt_bytes topic = mqtt_json_text(job->access_query, "topic");
+    const struct rt_bytes topic = mqtt_json_text(job->query, "topic");
     if (topic.size && !proto_mqtt_name_is_valid(topic))
         return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
                                "topic must be an MQTT topic without wildcards");

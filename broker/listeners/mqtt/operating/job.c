@@ -19,7 +19,7 @@ static void job_release(struct broker_steps *steps) {
     mqtt_ends_search_fini(&job->search);
     mqtt_catch_up_abandon(&job->catch_up);
     json_decref(job->replaced);
-    json_decref(job->access_query);
+    json_decref(job->query);
     json_decref(job->answers);
     json_decref(job->result);
 }
@@ -92,11 +92,11 @@ static bool shard_call_prepare(struct broker_fan_out *shards, size_t index,
 }
 
 static void shards_query(struct mqtt_job *job, const char *ask, uint32_t first, uint32_t count) {
-    struct rt_buf access_query = {0};
-    json_object_set_new(job->access_query, "ask", json_string(ask));
-    rt_json_print(job->access_query, &access_query);
-    job->printed_request = rt_arena_copy(&job->arena, rt_buf_bytes(&access_query));
-    rt_buf_fini(&access_query);
+    struct rt_buf query = {0};
+    json_object_set_new(job->query, "ask", json_string(ask));
+    rt_json_print(job->query, &query);
+    job->printed_request = rt_arena_copy(&job->arena, rt_buf_bytes(&query));
+    rt_buf_fini(&query);
     json_array_clear(job->answers);
     for (uint32_t i = 0; i < count; i++)
         json_array_append_new(job->answers, failure_of("It did not answer in time"));
@@ -127,7 +127,7 @@ void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn 
 }
 
 void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
-    const struct rt_bytes client = mqtt_json_text(job->access_query, "clientId");
+    const struct rt_bytes client = mqtt_json_text(job->query, "clientId");
     if (!client.size) return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED, "clientId is missing");
     mqtt_job_ask_shard(job, ask, mqtt_placement(job->space, client), next);
 }
@@ -158,8 +158,8 @@ struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator
     job->server = server;
     job->call = call;
     job->space = rt_bytes_of(call->space ? call->space : "");
-    job->access_query = json_deep_copy(call->arguments);
+    job->query = json_deep_copy(call->arguments);
     job->answers = json_array();
-    json_object_set_new(job->access_query, "namespace", rt_json_text(job->space));
+    json_object_set_new(job->query, "namespace", rt_json_text(job->space));
     return job;
 }

@@ -24,7 +24,7 @@ struct mqtt_job {
     struct broker_operator_call *call;
     struct rt_bytes space;  // empty: the whole cluster
     struct rt_arena arena;
-    json_t *access_query;  // for shards: the call's arguments, and what the operation adds
+    json_t *query;     // for shards: the call's arguments, and what the operation adds
     json_t *answers;   // of the shards that were asked last; one that gave none has {"failure"}
     json_t *result;    // the operation's own, like `state`
     void *state;

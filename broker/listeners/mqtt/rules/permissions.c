@@ -65,10 +65,10 @@ static rt_err name_check(const struct mqtt_rules *rules, const struct mqtt_actor
                          enum broker_operation operation, struct rt_bytes name) {
     const struct broker_access access = {.action = BROKER_LOOKUP,
                                          .space = rules->snapshot.space,
-                                         .access_query = {.resource = BROKER_ON_MQTT,
-                                                          .operation = operation,
-                                                          .name = name,
-                                                          .client = actor->client}};
+                                         .query = {.resource = BROKER_ON_MQTT,
+                                                   .operation = operation,
+                                                   .name = name,
+                                                   .client = actor->client}};
     const enum broker_verdict lines = broker_document_snapshot_verdict(
         &rules->snapshot, names_of(actor), actor->access_cache, &access);
     const enum broker_verdict patterns = patterns_decide(rules, actor, operation, name);

@@ -65,7 +65,8 @@ static void topic_delete(struct rt_timer *timer) {
 
 // THE RECORD
 
-static struct standby_state *standby_state_of(struct mqtt_engine *engine, struct mqtt_space *space) {
+static struct standby_state *standby_state_of(struct mqtt_engine *engine,
+                                              struct mqtt_space *space) {
     rt_list_each (node, &engine->standby_states) {
         if (standby_state_at(node)->space == space) return standby_state_at(node);
     }

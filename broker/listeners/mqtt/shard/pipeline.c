@@ -9,7 +9,7 @@ struct request {
     struct mqtt_attachment *conn;
     struct mqtt_publish publish;
     struct mqtt_subscribing *subscribing;
-    struct mqtt_room_request *access_query;  // of a retained PUBLISH that is held
+    struct mqtt_room_request *query;  // of a retained PUBLISH that is held
     uint64_t number;
     uint64_t mark;  // the answer waits for it
     uint64_t tag;   // of the delivery from the inbox that it acknowledges; 0: none
@@ -36,7 +36,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
 static void request_free(struct request *request) {
     if (request->tag) request->conn->acknowledgements--;
     if (request->is_publishing) mqtt_publish_abandon(&request->publish);
-    if (request->access_query) mqtt_capacity_query_cancel(request->access_query);
+    if (request->query) mqtt_capacity_query_cancel(request->query);
     if (request->subscribing) mqtt_subscribing_free(request->subscribing);
     rt_list_remove(&request->link);
     mqtt_usage_remove(&request->conn->served->requests, sizeof(*request) + request->message_size);
@@ -147,7 +147,7 @@ static bool use_retained_allowance(const struct mqtt_attachment *conn,
 
 static void on_capacity_answer(void *context, bool has_room) {
     struct request *request = context;
-    request->access_query = NULL;
+    request->query = NULL;
     request->has_asked = true;
     if (!has_room) request->code = PROTO_MQTT_QUOTA_EXCEEDED;
     mqtt_attachment_wake(request->conn);
@@ -156,7 +156,7 @@ static void on_capacity_answer(void *context, bool has_room) {
 static bool publish_start_held(struct request *request) {
     struct mqtt_attachment *conn = request->conn;
     if (request->code) return true;
-    if (request->access_query || !publisher_has_capacity(conn)) return false;
+    if (request->query || !publisher_has_capacity(conn)) return false;
     struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
     struct mqtt_message message;
     mqtt_message_read(&r, &message);
@@ -166,7 +166,7 @@ static bool publish_start_held(struct request *request) {
         // Asks only once the connection's earlier messages are stored, since the reply has to count
         // them.
         if (!conn->publishes)
-            request->access_query =
+            request->query =
                 mqtt_retained_query_capacity(conn->engine->shard, conn->session->space->name,
                                              message.topic, on_capacity_answer, request);
         return false;

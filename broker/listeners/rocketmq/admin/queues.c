@@ -8,13 +8,13 @@
 enum { MS_PER_S = 1000 };
 // If a queue's offsets rise by more than this in a period, that counts as the jump after a restore.
 #define COUNT_MAX INT32_MAX
-enum access_query { MINUTE, HOUR, DAY, PERIODS, LAST_TIME = PERIODS };
+enum query { MINUTE, HOUR, DAY, PERIODS, LAST_TIME = PERIODS };
 static const struct {
     const char *name;
     int64_t seconds;
 } periods[PERIODS] = {{"statsMinute", 60}, {"statsHour", 3600}, {"statsDay", 86400}};
 
-// A row's `value` is the enum access_query that it is currently asking.
+// A row's `value` is the enum query that it is currently asking.
 struct inspection {
     bool is_status;  // otherwise only the rates are wanted
     bool has_leapt;
@@ -23,7 +23,7 @@ struct inspection {
 
 // ANSWERING
 
-static double rate_of(const struct inspection *self, enum access_query period) {
+static double rate_of(const struct inspection *self, enum query period) {
     return (double)self->counts[period] / (double)periods[period].seconds;
 }
 
@@ -52,7 +52,7 @@ static void rates_answer(struct rocketmq_sheet *sheet) {
         return rocketmq_refuse(sheet->request, PROTO_ROCKETMQ_ERROR,
                                "The topic has no figures for a day after its offsets have leapt");
     json_t *body = json_object();
-    for (enum access_query period = MINUTE; period < PERIODS; period++)
+    for (enum query period = MINUTE; period < PERIODS; period++)
         json_object_set_new(body, periods[period].name,
                             json_pack("{s:I,s:f}", "sum", (json_int_t)self->counts[period], "tps",
                                       rate_of(self, period)));
@@ -61,15 +61,15 @@ static void rates_answer(struct rocketmq_sheet *sheet) {
 
 // ASKING
 
-static void row_query_set(struct rocketmq_row *row, enum access_query next) {
-    struct broker_offset_request *access_query = &row->lookup.access_query;
+static void row_query_set(struct rocketmq_row *row, enum query next) {
+    struct broker_offset_request *query = &row->lookup.query;
     row->value = next;
-    *access_query = (struct broker_offset_request){.subject = BROKER_OFFSET_AT_LARGEST_TIME,
-                                                   .reads_uncommitted = true};
+    *query = (struct broker_offset_request){.subject = BROKER_OFFSET_AT_LARGEST_TIME,
+                                            .reads_uncommitted = true};
     if (next == LAST_TIME) return;
-    access_query->subject = BROKER_OFFSET_AT_TIME;
-    access_query->by_publish_time = access_query->only_bisects = true;
-    access_query->value =
+    query->subject = BROKER_OFFSET_AT_TIME;
+    query->by_publish_time = query->only_bisects = true;
+    query->value =
         (int64_t)rocketmq_wall_ms(row->sheet->request->server) - periods[next].seconds * MS_PER_S;
 }
 
@@ -85,7 +85,7 @@ static bool row_answer_record(struct rocketmq_row *row) {
         self->has_leapt = true;
     else
         self->counts[row->value] += count;
-    row_query_set(row, self->is_status ? LAST_TIME : (enum access_query)(row->value + 1));
+    row_query_set(row, self->is_status ? LAST_TIME : (enum query)(row->value + 1));
     return self->is_status || row->value < PERIODS;
 }
 

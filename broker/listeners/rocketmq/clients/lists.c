@@ -19,12 +19,12 @@ struct rocketmq_members_request {
 
 struct asker {
     struct rocketmq_request *request;
-    struct rocketmq_members_request *access_query;
+    struct rocketmq_members_request *query;
     struct rt_list link;
 };
 
 void rocketmq_ids_visit(struct rocketmq_visit *visit) {
-    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->access_query);
+    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->query);
     if (!roster) return rocketmq_visit_end(visit);
     rt_list_each (node, &roster->members) {
         const struct rocketmq_member *member = rocketmq_member_of(node);
@@ -105,7 +105,7 @@ static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_b
 static void request_abort(struct rocketmq_request *request) {
     struct asker *asker = request->state;
     rt_list_remove(&asker->link);
-    query_advance(asker->access_query);
+    query_advance(asker->query);
     rocketmq_fail_for_now(request, "The broker is stopping");
 }
 
@@ -128,7 +128,7 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
         HASH_ADD_KEYPTR(hh, clients->requests, self->key, key.size, self);
     }
     struct asker *asker = request->state = rt_arena_alloc(&request->arena, sizeof(*asker));
-    *asker = (struct asker){.request = request, .access_query = self};
+    *asker = (struct asker){.request = request, .query = self};
     request->hurry = request_abort;
     rt_list_push_back(&self->next, &asker->link);
     query_advance(self);
@@ -150,7 +150,7 @@ static void subscriptions_describe(const struct rocketmq_declaration *said, json
 }
 
 void rocketmq_connections_visit(struct rocketmq_visit *visit) {
-    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->access_query);
+    struct rocketmq_roster *roster = rocketmq_roster_find(visit->server, visit->query);
     if (!roster) return rocketmq_visit_end(visit);
     json_t *list = json_array(), *body = json_pack("{so}", "connectionSet", list);
     rt_list_each (node, &roster->members) {
@@ -210,7 +210,7 @@ void rocketmq_connections_handle(struct rocketmq_request *request) {
 // READERS
 
 void rocketmq_readers_visit(struct rocketmq_visit *visit) {
-    struct rt_reader reader = rt_reader_over(visit->access_query);
+    struct rt_reader reader = rt_reader_over(visit->query);
     const struct rt_bytes space = broker_sized_read(&reader), topic = rt_read_rest(&reader);
     struct rocketmq_roster *roster = rocketmq_clients_of(visit->server)->rosters;
     for (; roster; roster = roster->hh.next) {

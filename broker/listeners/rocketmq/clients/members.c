@@ -94,7 +94,7 @@ static void member_notify(struct rocketmq_member *member) {
 }
 
 void rocketmq_changes_visit(struct rocketmq_visit *visit) {
-    struct rt_reader reader = rt_reader_over(visit->access_query);
+    struct rt_reader reader = rt_reader_over(visit->query);
     while (rt_reader_left(&reader)) {
         struct rocketmq_roster *roster =
             rocketmq_roster_find(visit->server, broker_sized_read(&reader));

@@ -66,7 +66,7 @@ static struct rocketmq_conn *client_find(const struct rocketmq_roster *roster, s
 }
 
 void rocketmq_client_visit(struct rocketmq_visit *visit) {
-    struct rt_reader reader = rt_reader_over(visit->access_query);
+    struct rt_reader reader = rt_reader_over(visit->query);
     const struct rocketmq_roster *roster =
         rocketmq_roster_find(visit->server, broker_sized_read(&reader));
     const struct rt_bytes id = broker_sized_read(&reader), head = broker_sized_read(&reader);
@@ -118,23 +118,21 @@ static void request_forward(struct rocketmq_request *request, const struct lette
                                                  .is_binary = true,
                                                  .fields = letter->fields,
                                                  .field_count = letter->count};
-    struct rt_buf access_query = {0}, head = {0};
+    struct rt_buf query = {0}, head = {0};
     proto_rocketmq_header_encode(&header, 0, &head);
-    rocketmq_part_append(&access_query, rocketmq_roster_key(request->server, request->conn->space,
-                                                            letter->role, letter->name));
-    rocketmq_part_append(&access_query, letter->id);
+    rocketmq_part_append(&query, rocketmq_roster_key(request->server, request->conn->space,
+                                                     letter->role, letter->name));
+    rocketmq_part_append(&query, letter->id);
     rocketmq_part_append(
-        &access_query,
-        rt_bytes_skip(rt_buf_bytes(&head), sizeof(uint32_t) + PROTO_ROCKETMQ_KIND_BYTES));
-    rt_buf_append(&access_query, letter->body);
-    rocketmq_request_charge(request, 2 * access_query.size);
-    if (access_query.size >= BROKER_REMOTE_BYTES_MAX)
+        &query, rt_bytes_skip(rt_buf_bytes(&head), sizeof(uint32_t) + PROTO_ROCKETMQ_KIND_BYTES));
+    rt_buf_append(&query, letter->body);
+    rocketmq_request_charge(request, 2 * query.size);
+    if (query.size >= BROKER_REMOTE_BYTES_MAX)
         rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE, "A reply has at most %d bytes",
                         BROKER_REMOTE_BYTES_MAX);
     else
-        rocketmq_request_fanout(request, ROCKETMQ_TELL_CLIENT, rt_buf_bytes(&access_query),
-                                on_forwarded);
-    rt_buf_fini(&access_query);
+        rocketmq_request_fanout(request, ROCKETMQ_TELL_CLIENT, rt_buf_bytes(&query), on_forwarded);
+    rt_buf_fini(&query);
     rt_buf_fini(&head);
 }
 

@@ -44,7 +44,7 @@ static bool needs_claim(const struct rocketmq_request *request,
                         const struct broker_access *access) {
     return broker_access_lacks_owner(&request->conn->principal, access) &&
            (counts_as_join(request, access) ||
-            rt_bytes_equal(rocketmq_field(request, "consumerGroup"), access->access_query.name));
+            rt_bytes_equal(rocketmq_field(request, "consumerGroup"), access->query.name));
 }
 
 static bool needs_no_check(const struct rocketmq_request *request,
@@ -55,8 +55,8 @@ static bool needs_no_check(const struct rocketmq_request *request,
            !needs_claim(request, access);
 }
 
-// Gives a superuser its tenant's account. Other principals get it when their grants are watched,
-// but a superuser's are not.
+// Admits the request, or closes the connection if its tenant has no connections left. Also sets the
+// tenant's account, which a superuser would not get otherwise, since its grants are not watched.
 static void request_admit(struct rocketmq_request *request, rocketmq_step_fn *permitted) {
     struct rocketmq_conn *conn = request->conn;
     const struct rt_bytes space = rt_bytes_of(conn->space);
@@ -77,9 +77,9 @@ static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
     const struct broker_access *access = request->access;
     const struct rt_bytes name = request->hides_name ? RT_BYTES_LITERAL("the message's topic")
                                  : access->topic     ? access->topic->local
-                                                     : access->access_query.name;
+                                                     : access->query.name;
     const bool is_denied = err == RT_EACCESS || err == RT_ENOTFOUND;
-    const bool is_of_group = access->access_query.resource == BROKER_ON_GROUP ||
+    const bool is_of_group = access->query.resource == BROKER_ON_GROUP ||
                              (access->topic && broker_name_is_staging(access->topic));
     request->access = NULL;
     if (err && !is_denied && err != RT_ETOOBIG) conn->doubted_ns = rt_loop_now(conn->server->loop);

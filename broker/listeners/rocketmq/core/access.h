@@ -26,7 +26,7 @@ static inline struct broker_access rocketmq_group_access(const struct rocketmq_c
                                                          enum broker_operation operation) {
     struct broker_access access =
         broker_namespace_access(conn->space, BROKER_ON_GROUP, group, operation);
-    access.access_query.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
+    access.query.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
     return access;
 }
 // As rocketmq_request_permit(), after a check of the group's name.

@@ -30,7 +30,7 @@ static void visit_start(struct broker_remote_request *request) {
     struct rocketmq_visit *visit = RT_NEW(struct rocketmq_visit);
     visit->server = visit->home = request->context;
     visit->request = request;
-    visit->access_query = rt_bytes_skip(request->bytes, 1);
+    visit->query = rt_bytes_skip(request->bytes, 1);
     visit->visitor = visit->home->visitors[request->bytes.data[0]];
     broker_service_ref(visit->home->service);
     visit->visitor(visit);
@@ -47,7 +47,7 @@ void rocketmq_fanouts_serve(struct rocketmq_server *server, rocketmq_visitor_fn 
 // ASKING
 
 void rocketmq_fanout_start(struct rocketmq_server *server, struct broker_broadcast *fanout,
-                           enum rocketmq_subject subject, struct rt_bytes access_query) {
+                           enum rocketmq_subject subject, struct rt_bytes query) {
     const uint8_t first = (uint8_t)subject;
     struct rt_buf whole = {0};
     fanout->handler = HANDLER;
@@ -55,7 +55,7 @@ void rocketmq_fanout_start(struct rocketmq_server *server, struct broker_broadca
     fanout->wants_one = subject == ROCKETMQ_TELL_CLIENT || subject == ROCKETMQ_ASK_TOPIC;
     fanout->limit_ms = subject == ROCKETMQ_TELL_CLIENT ? 0 : DEADLINE_MS;
     rt_buf_append(&whole, RT_BYTES(&first, 1));
-    rt_buf_append(&whole, access_query);
+    rt_buf_append(&whole, query);
     broker_broadcast_start(server->service, fanout, rt_buf_bytes(&whole));
     rt_buf_fini(&whole);
 }
@@ -82,7 +82,7 @@ static void fanout_abort(struct rocketmq_request *request) {
 }
 
 void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_subject subject,
-                             struct rt_bytes access_query,
+                             struct rt_bytes query,
                              void (*done)(struct rocketmq_request *request,
                                           struct rt_bytes answers)) {
     struct asking *self = rt_arena_alloc(&request->arena, sizeof(*self));
@@ -90,5 +90,5 @@ void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_sub
     request->state = self;
     // A reply message is still passed on if its sender disconnects.
     if (subject != ROCKETMQ_TELL_CLIENT) request->hurry = fanout_abort;
-    rocketmq_fanout_start(request->server, &self->fanout, subject, access_query);
+    rocketmq_fanout_start(request->server, &self->fanout, subject, query);
 }

@@ -24,7 +24,7 @@ enum rocketmq_subject {
 
 struct rocketmq_visit {
     struct rocketmq_server *server;  // of the present loop
-    struct rt_bytes access_query;    // not to be trusted
+    struct rt_bytes query;           // not to be trusted
     struct rt_buf answer;            // each loop appends to it
     struct rocketmq_call call;       // the visitor's, like the next
     struct rt_list link;
@@ -44,12 +44,12 @@ void rocketmq_fanouts_serve(struct rocketmq_server *server, rocketmq_visitor_fn 
 
 // As broker_broadcast_start(). The caller sets only `done`.
 void rocketmq_fanout_start(struct rocketmq_server *server, struct broker_broadcast *fanout,
-                           enum rocketmq_subject subject, struct rt_bytes access_query);
+                           enum rocketmq_subject subject, struct rt_bytes query);
 // Runs `done` with the replies, or ends the request with the reason. The request's `state` stays
 // the caller's. ROCKETMQ_ASK_READERS finds the groups that subscribe to a topic: its query is the
 // namespace as a sized field, then the topic, and each reply is a sized field.
 void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_subject subject,
-                             struct rt_bytes access_query,
+                             struct rt_bytes query,
                              void (*done)(struct rocketmq_request *request,
                                           struct rt_bytes answers));
 

@@ -31,7 +31,7 @@ static void listing_answer(struct rocketmq_request *request, struct listing *sel
 static struct broker_access access_of(const struct listing *self, const char *group) {
     struct broker_access access =
         rocketmq_group_access(self->request->conn, rt_bytes_of(group), BROKER_OP_DESCRIBE);
-    access.access_query.or_cluster = BROKER_OP_DESCRIBE;
+    access.query.or_cluster = BROKER_OP_DESCRIBE;
     access.is_quiet = true;
     return access;
 }
@@ -106,12 +106,11 @@ void rocketmq_groups_list_handle(struct rocketmq_request *request) {
 }
 
 static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
-    struct rt_buf access_query = {0};
-    rocketmq_part_append(&access_query, rt_bytes_of(request->conn->space));
-    rt_buf_append(&access_query, topic->given);
-    rocketmq_request_fanout(request, ROCKETMQ_ASK_READERS, rt_buf_bytes(&access_query),
-                            listing_start);
-    rt_buf_fini(&access_query);
+    struct rt_buf query = {0};
+    rocketmq_part_append(&query, rt_bytes_of(request->conn->space));
+    rt_buf_append(&query, topic->given);
+    rocketmq_request_fanout(request, ROCKETMQ_ASK_READERS, rt_buf_bytes(&query), listing_start);
+    rt_buf_fini(&query);
 }
 
 void rocketmq_readers_list_handle(struct rocketmq_request *request) {

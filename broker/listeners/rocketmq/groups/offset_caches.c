@@ -380,7 +380,7 @@ void rocketmq_exchange_start(struct rocketmq_exchange *exchange, const struct ro
 }
 
 void rocketmq_offset_cache_visit(struct rocketmq_visit *visit) {
-    struct rocketmq_offset_cache *self = offset_cache_find(visit->server, visit->access_query);
+    struct rocketmq_offset_cache *self = offset_cache_find(visit->server, visit->query);
     if (!self) return rocketmq_visit_end(visit);
     rt_list_push_back(&self->visits, &visit->link);
     for (struct place *place = self->places; place; place = place->hh.next)

@@ -43,7 +43,7 @@ static void on_read_again(struct rocketmq_exchange *exchange, const struct broke
     struct offset_request *self = rt_container_of(exchange, struct offset_request, exchange);
     if (refusal) return rocketmq_fail(exchange->request, refusal);
     if (offset >= 0) return offset_answer(exchange->request, offset);
-    self->sheet->rows->lookup.access_query.subject = BROKER_OFFSET_START;
+    self->sheet->rows->lookup.query.subject = BROKER_OFFSET_START;
     rocketmq_sheet_fill(self->sheet, NULL, on_bounds);
 }
 

@@ -47,16 +47,16 @@ static void progress_answer(const struct progress *self) {
 
 // The entry behind the position of the last consumed message has that message.
 static bool time_find(struct rocketmq_row *row) {
-    struct broker_offset_request *access_query = &row->lookup.access_query;
+    struct broker_offset_request *query = &row->lookup.query;
     const struct broker_offset_answer *answer = &row->lookup.answer;
-    if (access_query->subject == BROKER_OFFSET_BEHIND_POSITION && answer->timestamp > 0)
+    if (query->subject == BROKER_OFFSET_BEHIND_POSITION && answer->timestamp > 0)
         row->value = answer->timestamp;
-    if (access_query->subject != BROKER_OFFSET_TO_POSITION || row->offset <= answer->bounds.start ||
+    if (query->subject != BROKER_OFFSET_TO_POSITION || row->offset <= answer->bounds.start ||
         row->offset > answer->bounds.end)
         return false;
-    *access_query = (struct broker_offset_request){.subject = BROKER_OFFSET_BEHIND_POSITION,
-                                                   .position = answer->position,
-                                                   .dates_next_record = true};
+    *query = (struct broker_offset_request){.subject = BROKER_OFFSET_BEHIND_POSITION,
+                                            .position = answer->position,
+                                            .dates_next_record = true};
     return true;
 }
 
@@ -71,10 +71,9 @@ static void times_find(struct rocketmq_sheet *sheet) {
     for (size_t i = 0; i < sheet->count; i++) {
         struct rocketmq_row *row = &sheet->rows[i];
         if (row->offset > 0)
-            row->lookup.access_query =
-                (struct broker_offset_request){.subject = BROKER_OFFSET_TO_POSITION,
-                                               .value = row->offset - 1,
-                                               .avoids_store = true};
+            row->lookup.query = (struct broker_offset_request){.subject = BROKER_OFFSET_TO_POSITION,
+                                                               .value = row->offset - 1,
+                                                               .avoids_store = true};
     }
     rocketmq_sheet_fill(sheet, time_find, on_offsets_filled);
 }
@@ -230,7 +229,7 @@ static void on_reset_topic(struct rocketmq_request *request, const struct rocket
                                        : rocketmq_sheet_new(request, topic, (uint32_t)queue, 1);
     if (queue >= 0) sheet->rows->offset = rocketmq_number(request, "offset", -1);
     for (size_t i = 0; time_ms >= 0 && sheet->rows->offset < 0 && i < sheet->count; i++)
-        sheet->rows[i].lookup.access_query = (struct broker_offset_request){
+        sheet->rows[i].lookup.query = (struct broker_offset_request){
             .subject = BROKER_OFFSET_AT_TIME, .value = time_ms, .by_publish_time = true};
     rocketmq_sheet_fill(sheet, reset_target_record, on_targets);
 }

@@ -23,17 +23,17 @@ static void on_looked_up(struct rocketmq_sheet *sheet) {
 static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     const uint32_t queue = (uint32_t)rocketmq_number(request, "queueId", 0);
     struct rocketmq_sheet *sheet = rocketmq_sheet_new(request, topic, queue, 1);
-    struct broker_offset_request *access_query = &sheet->rows->lookup.access_query;
+    struct broker_offset_request *query = &sheet->rows->lookup.query;
     const int32_t code = request->header.code;
     if (code == PROTO_ROCKETMQ_OFFSET_AT_TIME &&
-        !rocketmq_need_number(request, "timestamp", INT64_MIN, INT64_MAX, &access_query->value))
+        !rocketmq_need_number(request, "timestamp", INT64_MIN, INT64_MAX, &query->value))
         return;
-    if (is_upper(request) && access_query->value < INT64_MAX) access_query->value++;
-    access_query->subject = code == PROTO_ROCKETMQ_END_OFFSET     ? BROKER_OFFSET_END
-                            : code == PROTO_ROCKETMQ_START_OFFSET ? BROKER_OFFSET_START
-                                                                  : BROKER_OFFSET_AT_TIME;
-    access_query->by_publish_time = true;
-    access_query->only_bisects = is_upper(request);
+    if (is_upper(request) && query->value < INT64_MAX) query->value++;
+    query->subject = code == PROTO_ROCKETMQ_END_OFFSET     ? BROKER_OFFSET_END
+                     : code == PROTO_ROCKETMQ_START_OFFSET ? BROKER_OFFSET_START
+                                                           : BROKER_OFFSET_AT_TIME;
+    query->by_publish_time = true;
+    query->only_bisects = is_upper(request);
     rocketmq_sheet_fill(sheet, NULL, on_looked_up);
 }
 

@@ -92,8 +92,8 @@ static void search_from(struct search *self, int64_t least) {
     self->wanted = rocketmq_locator_offset(self->finding->locator, least);
     if (self->wanted < broker_scan_bounds(self->scan).stable) return wanted_read(self);
     if (self->found || self->has_confirmed_end) return search_end(self, NULL);
-    self->lookup = (struct broker_offset_lookup){
-        .access_query = {.subject = BROKER_OFFSET_CONFIRMED_END}, .done = on_end_confirmed};
+    self->lookup = (struct broker_offset_lookup){.query = {.subject = BROKER_OFFSET_CONFIRMED_END},
+                                                 .done = on_end_confirmed};
     broker_offset_lookup_at_owner(self->finding->request->server->service, &self->name,
                                   &self->lookup);
 }

@@ -32,11 +32,11 @@ struct rocketmq_sheet *rocketmq_sheet_new(struct rocketmq_request *request,
                                 .rows = rt_arena_zero(&request->arena, count, sizeof(*sheet->rows)),
                                 .count = count};
     for (uint32_t i = 0; i < count; i++)
-        sheet->rows[i] = (struct rocketmq_row){
-            .lookup = {.access_query.subject = BROKER_OFFSET_END, .done = on_row},
-            .sheet = sheet,
-            .queue = first + i,
-            .offset = -1};
+        sheet->rows[i] =
+            (struct rocketmq_row){.lookup = {.query.subject = BROKER_OFFSET_END, .done = on_row},
+                                  .sheet = sheet,
+                                  .queue = first + i,
+                                  .offset = -1};
     rocketmq_request_charge(request, 0);
     return sheet;
 }

@@ -147,7 +147,7 @@ static void on_found_for_update(struct rocketmq_lookup *lookup) {
     const bool is_new = presence != ROCKETMQ_TOPIC_EXISTS;
     struct broker_access access =
         broker_topic_access(&lookup->topic.name, is_new ? BROKER_OP_CREATE : BROKER_OP_ALTER);
-    if (is_new) access.access_query.or_cluster = BROKER_OP_CREATE;
+    if (is_new) access.query.or_cluster = BROKER_OP_CREATE;
     rocketmq_request_permit(lookup->request, access, is_new ? topic_create : topic_configure);
 }
 

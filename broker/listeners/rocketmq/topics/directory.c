@@ -232,7 +232,7 @@ static bool exemption_start(struct line *line, json_t *properties) {
 //             the id, a part with the type of messages. Empty: it is not cached.
 
 void rocketmq_directory_visit(struct rocketmq_visit *visit) {
-    const struct item *item = item_find(directory_of(visit->server), visit->access_query);
+    const struct item *item = item_find(directory_of(visit->server), visit->query);
     if (!item || item->borrowed_until_ns || visit->answer.size) return rocketmq_visit_end(visit);
     const struct rocketmq_topic *topic = &item->topic;
     struct rt_writer writer = rt_writer_into(&visit->answer);

@@ -157,22 +157,22 @@ void kafka_views_close(struct coord_machine *coordinator) {
 static void offset_query_answer(struct kafka_offsets_read *read,
                                 const struct kafka_offsets_log *log) {
     struct broker_offset_answer *answer = &read->answer;
-    enum broker_offset_subject subject = read->access_query.subject;
+    enum broker_offset_subject subject = read->query.subject;
     answer->offset = answer->timestamp = -1;
     if (subject == BROKER_OFFSET_START || subject == BROKER_OFFSET_LOCAL_START)
         answer->offset = log->start;
     if (subject == BROKER_OFFSET_END || subject == BROKER_OFFSET_CONFIRMED_END)
         answer->offset = log->end;
     if (subject != BROKER_OFFSET_AT_TIME && subject != BROKER_OFFSET_AT_LARGEST_TIME) return;
-    if (subject == BROKER_OFFSET_AT_TIME && read->access_query.value == INT64_MAX) return;
-    answer->timestamp = subject == BROKER_OFFSET_AT_TIME ? read->access_query.value : INT64_MAX;
+    if (subject == BROKER_OFFSET_AT_TIME && read->query.value == INT64_MAX) return;
+    answer->timestamp = subject == BROKER_OFFSET_AT_TIME ? read->query.value : INT64_MAX;
     answer->offset = kafka_offsets_log_find_time(log, &answer->timestamp);
 }
 
 // An offset below the start belongs to an earlier log. It is accepted, since clients such as sarama
 // would stop at an error.
 static void records_read(struct kafka_offsets_read *read, const struct kafka_offsets_log *log) {
-    int64_t offset = read->access_query.value;
+    int64_t offset = read->query.value;
     read->answer.offset = offset;
     if (offset < 0 || offset > log->end)
         read->error = PROTO_KAFKA_OFFSET_OUT_OF_RANGE;
@@ -199,7 +199,7 @@ static void view_read_serve(struct broker_machine_call *call, struct broker_mach
     read->answer.bounds =
         (struct broker_offset_bounds){view->log.start, view->log.end, view->log.end};
     (read->fetches ? records_read : offset_query_answer)(read, &view->log);
-    if (!read->error && read->access_query.subject != BROKER_OFFSET_CONFIRMED_END)
+    if (!read->error && read->query.subject != BROKER_OFFSET_CONFIRMED_END)
         return broker_machine_answer(call, NULL);
     read->write.done = on_confirmed;
     if (!broker_machine_append(machine, RT_BYTES_LITERAL("none"), NULL, 0, &read->write)) return;
