@@ -218,8 +218,7 @@ static void load_end(struct bookie_load *load) {
         store->stats.disk_read_bytes += load->single_bytes;
     } else {
         store->stats.disk_read_bytes += BOOKIE_EXTENT_HEADER + load->location.stored_size;
-        if (!load->is_covered)
-            bookie_read_cache_add(&store->read_cache, &load->extent, load->slab, load->charge);
+        if (!load->is_covered) bookie_read_cache_add(&store->read_cache, &load->extent, load->slab);
     }
     rt_list_remove(&load->link);
     bookie_reads_loaded(load);

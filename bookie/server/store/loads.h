@@ -83,7 +83,7 @@ struct bookie_reads {
     unsigned target_count;
     struct bookie_ahead ahead[BOOKIE_AHEAD_MAX];
     unsigned ahead_count;
-    size_t batch_bytes;  // of all extents that the lookup has found for batch reads
+    size_t batch_bytes;  // of the extents that the lookup has found for batch reads, each once
 };
 
 #endif

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/hash.h"
 #include "runtime/mem.h"
 
 enum { BUCKETS_MIN = 64, OVERHEAD = 192, KEPT_DIVISOR = 4 };
@@ -13,6 +14,12 @@ struct bookie_extents_of {
     struct bookie_extents_of *hash_next;
     struct bookie_cached_extent **items;
     size_t count, capacity;
+};
+
+struct bookie_cached_slab {
+    uintptr_t address;
+    size_t extent_count;
+    UT_hash_handle hh;
 };
 
 void bookie_read_cache_init(struct bookie_read_cache *cache, struct rt_budget *budget,
@@ -85,11 +92,43 @@ static size_t place_of(const struct bookie_extents_of *of, int64_t entry) {
     return low;
 }
 
+static size_t charge_of(const struct rt_slab *slab) {
+    return sizeof(*slab) + slab->capacity;
+}
+
+static struct bookie_cached_slab *slab_find(const struct bookie_read_cache *cache,
+                                            const struct rt_slab *slab) {
+    const uintptr_t address = (uintptr_t)slab;
+    struct bookie_cached_slab *found;
+    HASH_FIND(hh, cache->slabs, &address, sizeof(address), found);
+    return found;
+}
+
+static void slab_use(struct bookie_read_cache *cache, struct rt_slab *slab) {
+    struct bookie_cached_slab *used = slab_find(cache, slab);
+    if (!used) {
+        used = RT_NEW(struct bookie_cached_slab);
+        used->address = (uintptr_t)rt_slab_hold(slab);
+        HASH_ADD(hh, cache->slabs, address, sizeof(used->address), used);
+        cache->bytes += charge_of(slab);
+    }
+    used->extent_count++;
+}
+
+static void slab_unuse(struct bookie_read_cache *cache, struct rt_slab *slab) {
+    struct bookie_cached_slab *used = slab_find(cache, slab);
+    assert(used);
+    if (--used->extent_count) return;
+    HASH_DEL(cache->slabs, used);
+    cache->bytes -= charge_of(slab);
+    rt_slab_drop(slab);
+    rt_free(used);
+}
+
 static void extent_free(struct bookie_read_cache *cache, struct bookie_cached_extent *cached) {
     rt_list_remove(&cached->lru);
-    cache->bytes -= cached->charge;
     rt_budget_release(cache->budget, OVERHEAD);
-    rt_slab_drop(cached->slab);
+    slab_unuse(cache, cached->slab);
     rt_free(cached);
 }
 
@@ -167,17 +206,16 @@ static void extent_insert(struct bookie_extents_of *of, struct bookie_cached_ext
 }
 
 void bookie_read_cache_add(struct bookie_read_cache *cache, const struct bookie_extent *extent,
-                           struct rt_slab *slab, size_t charge) {
+                           struct rt_slab *slab) {
     struct bookie_extents_of *of = ledger_find(cache, extent->head.ledger);
     if (!of) of = ledger_add(cache, extent->head.ledger);
     overlapped_drop(cache, of, &extent->head);
     struct bookie_cached_extent *cached = RT_NEW(struct bookie_cached_extent);
-    cached->slab = rt_slab_hold(slab);
+    cached->slab = slab;
     cached->extent = *extent;
-    cached->charge = charge;
     cached->owner = of;
     rt_list_push_back(&cache->lru, &cached->lru);
-    cache->bytes += charge;
+    slab_use(cache, slab);
     rt_budget_charge(cache->budget, OVERHEAD);
     extent_insert(of, cached);
     while (cache->bytes > cache->limit_bytes / KEPT_DIVISOR &&

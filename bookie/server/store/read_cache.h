@@ -6,7 +6,8 @@
 //
 // The memory of an extent is charged to a budget until its last slice is dropped. The cache evicts
 // extents while the budget is over its limit, but keeps a quarter of that limit. If slices could
-// take all, each entry of a batch read would load its extent again.
+// take all, each entry of a batch read would load its extent again. Extents may share a slab, which
+// counts in full until the last of them has left the cache.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_READ_CACHE_H
 #define GEMINGA_BOOKIE_SERVER_STORE_READ_CACHE_H
 
@@ -15,9 +16,8 @@
 
 struct bookie_cached_extent {
     struct rt_list lru;
-    struct rt_slab *slab;         // holds a reference
+    struct rt_slab *slab;         // the cache holds a reference
     struct bookie_extent extent;  // borrows from the slab
-    size_t charge;                // its part of the slab, which extents may share
     struct bookie_extents_of *owner;
 };
 
@@ -27,6 +27,7 @@ struct bookie_read_cache {
     struct rt_list lru;
     struct bookie_extents_of **buckets;
     size_t bucket_count, ledger_count;
+    struct bookie_cached_slab *slabs;  // uthash, by address
     size_t bytes;  // charged for the slabs
 };
 
@@ -41,7 +42,7 @@ bool bookie_read_cache_covers(const struct bookie_read_cache *cache, int64_t led
                               int64_t last);
 // Adds an extent and takes a reference to the slab. Drops the extents that it overlaps.
 void bookie_read_cache_add(struct bookie_read_cache *cache, const struct bookie_extent *extent,
-                           struct rt_slab *slab, size_t charge);
+                           struct rt_slab *slab);
 void bookie_read_cache_drop(struct bookie_read_cache *cache, int64_t ledger);
 
 #endif

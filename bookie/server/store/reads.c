@@ -228,21 +228,38 @@ static void ahead_look(struct bookie_reads *reads, struct bookie_finder *finder,
     }
 }
 
+static bool is_batch(const struct bookie_target *target) {
+    return !target->err && target->ahead > 1;
+}
+
+// Several batch reads may need the same extent. It counts once.
+static size_t batch_bytes_sum(const struct bookie_reads *reads) {
+    const struct bookie_location *all[BOOKIE_TARGETS_MAX + BOOKIE_AHEAD_MAX];
+    unsigned count = 0;
+    size_t bytes = 0;
+    for (unsigned i = 0; i < reads->target_count; i++) {
+        if (is_batch(&reads->targets[i])) all[count++] = &reads->targets[i].location;
+    }
+    for (unsigned i = 0; i < reads->ahead_count; i++) all[count++] = &reads->ahead[i].location;
+    for (unsigned i = 0; i < count; i++) {
+        unsigned first = 0;
+        while (all[first]->offset != all[i]->offset || all[first]->file != all[i]->file) first++;
+        if (first == i) bytes += all[i]->stored_size;
+    }
+    return bytes;
+}
+
 static void look_run(struct rt_work *work) {
     struct bookie_reads *reads = rt_container_of(work, struct bookie_reads, work);
     struct bookie_finder finder;
     bookie_finder_init(&finder, reads->store->kv, NULL, reads->ledger_id, reads->span_max);
     reads->ahead_count = 0;
-    reads->batch_bytes = 0;
     for (unsigned i = 0; i < reads->target_count; i++) {
         struct bookie_target *target = &reads->targets[i];
         target->err = i && target_join(target - 1, target) ? RT_OK : target_look(&finder, target);
-        if (target->err || target->ahead <= 1) continue;
-        ahead_look(reads, &finder, target);
-        reads->batch_bytes += target->location.stored_size;
+        if (is_batch(target)) ahead_look(reads, &finder, target);
     }
-    for (unsigned i = 0; i < reads->ahead_count; i++)
-        reads->batch_bytes += reads->ahead[i].location.stored_size;
+    reads->batch_bytes = batch_bytes_sum(reads);
     bookie_finder_fini(&finder);
 }
 

@@ -141,3 +141,70 @@ SIM_CASE(bookie_store_spans, each_extent_is_loaded_once_while_readers_hold_the_w
     fixture_run(fixture, drop_piece);
     cr_assert_leq(reads, ENTRIES / PER_EXTENT * 9 / 8, "%llu reads", (unsigned long long)reads);
 }
+
+// An extent that stays in the cache keeps the memory of its whole span.
+SIM_CASE(bookie_store_spans, a_few_extents_in_use_keep_no_spans_beyond_the_budget) {
+    enum { COUNT = 4 * ENTRIES, STEP = 32, CACHE_BYTES = 8 << 20 };
+    store_open(fixture, BODY, false);
+    fixture->options.extent_bytes = 8 << 10;
+    fixture->options.read_cache_bytes = CACHE_BYTES;
+    fixture_reopen(fixture);
+    fixture_put_range(fixture, LEDGER, 0, COUNT - 1);
+    fixture_reopen(fixture);
+    for (int64_t first = 0; first < COUNT; first += STEP) {
+        for (int64_t entry = first; entry < first + STEP; entry += STEP / 4) {
+            fixture->ahead = AHEAD;
+            fixture_expect(fixture, LEDGER, entry, entry + STEP / 4 - 1, 0);
+            fixture->ahead = 0;
+            for (int64_t used = STEP / 2; used < entry; used += STEP)
+                fixture_expect(fixture, LEDGER, used, used, 0);
+        }
+        uint64_t bytes = fixture_stats(fixture).read_cache_bytes;
+        cr_assert_leq(bytes, CACHE_BYTES * 3 / 2, "%llu bytes", (unsigned long long)bytes);
+    }
+}
+
+enum { READERS_MAX = 16 };
+
+static struct {
+    struct fixture *fixture;
+    struct bookie_read_op ops[READERS_MAX];
+    unsigned left;
+} readers;
+
+static void reader_done(struct bookie_read_op *op, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    rt_slice_drop(&op->body);
+    if (--readers.left == 0) fixture_done(readers.fixture, RT_OK);
+}
+
+// The first read has a lookup of its own. The others wait for it, and share the next one.
+static void readers_piece(struct fixture *fixture) {
+    for (unsigned i = 0; i < readers.left; i++) {
+        readers.ops[i] = (struct bookie_read_op){.ledger = fixture->ledger,
+                                                 .entry = i ? 4 * PER_EXTENT : 0,
+                                                 .ahead = PER_EXTENT + 1,
+                                                 .done = reader_done};
+        bookie_store_read(fixture->store, &readers.ops[i]);
+    }
+}
+
+// Returns the memory of the cache afterwards. A span has another size than slabs of the pool.
+static uint64_t readers_run(struct fixture *fixture, unsigned count) {
+    fixture_reopen(fixture);
+    readers.fixture = fixture;
+    readers.left = count;
+    struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
+    fixture_run(fixture, readers_piece);
+    fixture_release(fixture, ledger);
+    fixture->ahead = 0;  // waits for the extents that are read ahead
+    fixture_expect(fixture, LEDGER, 0, 2 * PER_EXTENT - 1, 0);
+    fixture_expect(fixture, LEDGER, 4 * PER_EXTENT, 6 * PER_EXTENT - 1, 0);
+    return fixture_stats(fixture).read_cache_bytes;
+}
+
+SIM_CASE(bookie_store_spans, small_reads_of_the_same_extents_form_no_span) {
+    fill(fixture, AHEAD + 1);
+    uint64_t alone = readers_run(fixture, 2);
+    cr_assert_eq(readers_run(fixture, READERS_MAX), alone);
+}
