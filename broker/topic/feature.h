@@ -216,7 +216,8 @@ struct broker_feature_kind {
 
     // 7. DISPATCH SENDS AN ENTRY
 
-    // Decides whether the subscription gets an entry that was read.
+    // Decides whether the subscription gets an entry that was read. Also runs for the subscriptions
+    // of compaction and replicators.
     enum broker_dispatch_decision (*filter_entry)(struct broker_subscription *subscription,
                                                   const struct managed_entry *entry,
                                                   const struct broker_entry_facts *facts);
