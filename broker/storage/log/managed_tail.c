@@ -50,7 +50,8 @@ void managed_tail_charge(struct managed_tail *tail, ptrdiff_t more) {
 
 bool managed_tail_may_cache(const struct managed_tail *tail, size_t more) {
     const struct managed_tails *all = tail->all;
-    if (!tail->share) return !all || all->bytes + more <= all->bytes_max;
+    if (!all) return true;
+    if (!tail->share) return all->bytes + more <= all->bytes_max;
     return rt_share_admits(all->bytes_max, all->bytes, tail->share->bytes, more) &&
            managed_cache_share_fits(tail->share, more);
 }
@@ -69,8 +70,7 @@ static void oldest_drop(struct managed_tail *tail) {
     tail->count--;
 }
 
-static void capacity_grow(struct managed_tail *tail) {
-    size_t capacity = tail->capacity ? 2 * tail->capacity : CAPACITY_FIRST;
+static void capacity_set(struct managed_tail *tail, size_t capacity) {
     struct managed_entry *entries = rt_alloc_zero(capacity, sizeof(*entries));
     for (size_t i = 0; i < tail->count; i++) entries[i] = *entry_at(tail, i);
     rt_free(tail->entries);
@@ -151,7 +151,8 @@ void managed_tail_put(struct managed_tail *tail, const struct managed_entry *ent
     payload = pins ? payload_copy(tail, payload, slabs) : rt_slice_hold(payload);
     if (!room_make(tail, payload)) return rt_slice_drop(&payload);
     managed_tail_charge(tail, (ptrdiff_t)counted_if_put(tail, payload));
-    if (tail->count == tail->capacity) capacity_grow(tail);
+    if (tail->count == tail->capacity)
+        capacity_set(tail, tail->capacity ? 2 * tail->capacity : CAPACITY_FIRST);
     struct managed_entry *last = entry_at(tail, tail->count++);
     *last = *entry;
     last->payload = payload;
@@ -179,6 +180,10 @@ bool managed_tail_grow(struct managed_tail *tail, uint64_t ordinal) {
 bool managed_tail_shrink(struct managed_tail *tail) {
     tail->lag_bytes -= tail->lag_bytes / 4;
     while (tail->bytes > limit_bytes(tail)) oldest_drop(tail);
+    // No limit counts the ring buffer, which for small entries is as large as their payloads.
+    size_t capacity = tail->capacity;
+    while (capacity > CAPACITY_FIRST && tail->count <= capacity / 4) capacity /= 2;
+    if (capacity < tail->capacity) capacity_set(tail, capacity);
     return tail->lag_bytes > tail->bytes_max;
 }
 

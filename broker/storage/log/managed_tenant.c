@@ -11,12 +11,26 @@ enum { CACHE_POLL_MS = 200 };
 enum { SMALL_CACHE_PARTS = 32, SMALL_CACHE_PERIODS = 5 };
 enum { EVICTION_VISITS_MAX = 1024 };  // topics in one check
 
+// Whether a tail has to shrink or is waiting for room. The loop's memory for caches can be full
+// while it is a small part of the tenant's room.
+static bool has_urgent_work(const struct managed_tenant *tenant) {
+    return tenant->share.is_short || !rt_list_is_empty(&tenant->lagging);
+}
+
 static void check_later(struct managed_tenant *tenant) {
     const size_t small_bytes = rt_budget_room(tenant->share.budget) / SMALL_CACHE_PARTS;
-    const bool is_small = tenant->share.bytes < small_bytes;
-    const uint64_t periods = is_small ? SMALL_CACHE_PERIODS : 1;
-    tenant->check_sooner_bytes = is_small ? small_bytes : SIZE_MAX;
+    const bool is_slow = tenant->share.bytes < small_bytes && !has_urgent_work(tenant);
+    const uint64_t periods = is_slow ? SMALL_CACHE_PERIODS : 1;
+    tenant->check_sooner_bytes = is_slow ? small_bytes : SIZE_MAX;
     rt_timer_at_tick(&tenant->cache_check, periods * CACHE_POLL_MS * RT_NS_PER_MS);
+}
+
+// Arms the check, or brings a slow one forward if the caches need it.
+static void check_schedule(struct managed_tenant *tenant) {
+    const bool is_slow = tenant->check_sooner_bytes != SIZE_MAX;
+    if (!rt_timer_is_armed(&tenant->cache_check) ||
+        (is_slow && (tenant->share.bytes >= tenant->check_sooner_bytes || has_urgent_work(tenant))))
+        check_later(tenant);
 }
 
 static void caches_clear(struct managed_ledger *ledger) {
@@ -70,6 +84,7 @@ void managed_tenant_note_read(struct managed_ledger *ledger, uint64_t ordinal) {
     if (!ledger->tenant || !managed_tail_grow(tail, ordinal) || tail->is_lagging) return;
     rt_list_push_back(&ledger->tenant->lagging, &tail->lagging);
     tail->is_lagging = true;
+    check_schedule(ledger->tenant);
 }
 
 void managed_tenant_on_cached(struct managed_ledger *ledger) {
@@ -77,9 +92,7 @@ void managed_tenant_on_cached(struct managed_ledger *ledger) {
     if (!tenant) return;
     if (!ledger->is_caching) rt_list_push_back(&tenant->caching, &ledger->caching);
     ledger->is_caching = true;
-    if (!rt_timer_is_armed(&tenant->cache_check) ||
-        tenant->share.bytes >= tenant->check_sooner_bytes)
-        check_later(tenant);
+    check_schedule(tenant);
 }
 
 static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account *account) {

@@ -115,3 +115,20 @@ Test(managed_tail, copies_of_a_busy_topic_share_slabs_and_stay_intact) {
     cr_expect_eq(all.bytes, 0);
     rt_slab_pool_free(pool);
 }
+
+Test(managed_tail, the_ring_buffer_shrinks_with_the_cache) {
+    static const uint8_t body[64];
+    struct managed_entry entry = {.payload = rt_slice_static(RT_BYTES(body, sizeof(body)))};
+    tail = (struct managed_tail){.bytes_max = 100 * sizeof(body)};
+    for (entry.ordinal = 1; entry.ordinal <= 3000; entry.ordinal++) {
+        managed_tail_put(&tail, &entry, NULL);
+        managed_tail_grow(&tail, 1);
+    }
+    cr_assert_eq(tail.count, 1600);
+    while (managed_tail_shrink(&tail)) continue;
+    cr_assert_eq(tail.count, 100);
+    cr_expect_lt(tail.capacity, 4 * tail.count);
+    for (uint64_t ordinal = 2901; ordinal <= 3000; ordinal++)
+        cr_assert_eq(managed_tail_find(&tail, ordinal)->ordinal, ordinal);
+    managed_tail_fini(&tail);
+}
