@@ -208,21 +208,21 @@ static struct broker_ruling topics_evaluate(const struct broker_subject *subject
 
 static struct broker_ruling kafka_evaluate(const struct broker_subject *subject,
                                            const struct broker_access_request *request) {
-    const struct broker_request *query = &request->query;
-    struct query query = {subject, BROKER_ON_CLUSTER, query->or_cluster,
+    const struct broker_request *access = &request->query;
+    struct query query = {subject, BROKER_ON_CLUSTER, access->or_cluster,
                           RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME), NULL};
-    if (query->resource == BROKER_ON_DEFAULT &&
-        (query->operation == BROKER_OP_CREATE || query->operation == BROKER_OP_DELETE))
-        query.operation = query->operation;
+    if (access->resource == BROKER_ON_DEFAULT &&
+        (access->operation == BROKER_OP_CREATE || access->operation == BROKER_OP_DELETE))
+        query.operation = access->operation;
     if (query.operation) {
         const struct broker_ruling of_cluster = acls_evaluate(&query);
         if (of_cluster.verdict == BROKER_RULES_ALLOW) return of_cluster;
     }
-    if (query->resource <= BROKER_ON_TOPIC)
-        return topics_evaluate(subject, request, query->operation);
-    query.resource = query->resource;
-    query.operation = query->operation ? query->operation : operation_of(request->action);
-    if (query->resource != BROKER_ON_CLUSTER) query.name = query->name;
+    if (access->resource <= BROKER_ON_TOPIC)
+        return topics_evaluate(subject, request, access->operation);
+    query.resource = access->resource;
+    query.operation = access->operation ? access->operation : operation_of(request->action);
+    if (access->resource != BROKER_ON_CLUSTER) query.name = access->name;
     return acls_evaluate(&query);
 }
 
@@ -238,8 +238,8 @@ static bool is_internal(const struct broker_access_request *request) {
 
 struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                       const struct broker_access_request *request) {
-    const struct broker_request *query = &request->query;
-    if (query->resource <= BROKER_ON_USER) {
+    const struct broker_request *access = &request->query;
+    if (access->resource <= BROKER_ON_USER) {
         const struct broker_ruling ruling = kafka_evaluate(subject, request);
         bool is_void = ruling.verdict == BROKER_RULES_ALLOW && is_internal(request);
         return is_void ? (struct broker_ruling){0} : ruling;
@@ -248,8 +248,8 @@ struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
         const struct broker_ruling of_topic = topics_evaluate(subject, request, BROKER_OP_DEFAULT);
         if (of_topic.verdict == BROKER_RULES_DENY) return of_topic;
     }
-    return query->resource == BROKER_ON_MQTT ? broker_mosquitto_ask(subject, query)
-                                             : broker_rabbitmq_ask(subject, query);
+    return access->resource == BROKER_ON_MQTT ? broker_mosquitto_ask(subject, access)
+                                              : broker_rabbitmq_ask(subject, access);
 }
 
 static bool acl_claims(const struct broker_acl *acl) {
@@ -260,12 +260,12 @@ static bool acl_claims(const struct broker_acl *acl) {
 }
 
 const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
-                                             const struct broker_request *query) {
+                                             const struct broker_request *access) {
     const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
     for (size_t i = 0; i < acls->count; i++) {
         const struct broker_acl *acl = &acls->items[i].acl;
         if (acl_claims(acl) &&
-            (!query || (acl->resource == query->resource && acl_names(acl, query->name))))
+            (!access || (acl->resource == access->resource && acl_names(acl, access->name))))
             return &acls->items[i];
     }
     return NULL;

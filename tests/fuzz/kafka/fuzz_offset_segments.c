@@ -45,7 +45,7 @@ uint64_t __wrap_broker_stats_now_ms(const struct broker_topics *topics) {
 static void check_ties(struct rt_bytes text) {
     enum { LEDGERS = 4, ENTRIES = 10 };
     struct broker_topic topic = {0};
-    struct broker_offsets once = {.part.topic = &topic}, twice = once;
+    struct broker_offsets once = {.feature.topic = &topic}, twice = once;
     struct rt_buf again = {0};
     spans = (struct broker_ledger_list){0};
     for (int64_t i = 1; i <= LEDGERS; i++) broker_ledger_list_append(&spans, 2 * i, ENTRIES);

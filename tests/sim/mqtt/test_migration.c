@@ -30,7 +30,7 @@ void real_start(struct mqtt_engine *started) __asm__("__real_mqtt_migration_star
 void noting_start(struct mqtt_engine *started) __asm__("__wrap_mqtt_migration_start");
 void noting_start(struct mqtt_engine *started) {
     engine = started;
-    had_standby_state = !rt_list_is_empty(&started->access_caches);
+    had_standby_state = !rt_list_is_empty(&started->standby_states);
     real_start(started);
 }
 

@@ -81,7 +81,7 @@ static void topic_end(struct client *client) {
 static void stage_open(struct stage *stage) {
     hand_machine_init(&stage->hand, 1);
     stage->topics =
-        (struct broker_topics){.loop = hand_loop(&stage->hand, 0), .parts = broker_features};
+        (struct broker_topics){.loop = hand_loop(&stage->hand, 0), .features = broker_features};
     stage->topic = (struct broker_topic){.topics = &stage->topics,
                                          .loop = hand_loop(&stage->hand, 0),
                                          .state = BROKER_TOPIC_READY,

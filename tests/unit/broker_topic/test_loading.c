@@ -128,7 +128,7 @@ static void topic_ask(struct rt_task *task) {
     static const struct broker_feature_kind *const features[] = {NULL};
     struct broker_name name = name_of_topic();
     (void)task;
-    broker_topics_init(&topics, &storage, parts);
+    broker_topics_init(&topics, &storage, features);
     topics.policies = (struct topic_policies *)&hand;  // only given to the function above
     wait.done = on_topic;
     broker_topic_get(&topics, &name, &wait, creates);

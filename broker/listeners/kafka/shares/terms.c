@@ -61,16 +61,16 @@ static void terms_cache(struct kafka_share_conn *conn, struct rt_bytes group,
 }
 
 // While the coordinator is unreachable, the cached terms stay in force.
-static void on_answered(struct kafka_query *query, const struct broker_refusal *refusal,
+static void on_answered(struct kafka_query *answered, const struct broker_refusal *refusal,
                         const void *answer) {
     struct kafka_share_terms_query *query =
-        rt_container_of(query, struct kafka_share_terms_query, query);
+        rt_container_of(answered, struct kafka_share_terms_query, query);
     struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
     struct rt_account *account = broker_principal_account(&query->request->conn->principal);
     if (!refusal) terms_cache(conn, query->group, answer);
-    rt_charge_set(&conn->terms_charge, rt_state_budget(query->server->loop, account),
+    rt_charge_set(&conn->terms_charge, rt_state_budget(answered->server->loop, account),
                   conn->terms_arena.used_bytes);
-    conn->terms_ns = rt_loop_now(query->server->loop);
+    conn->terms_ns = rt_loop_now(answered->server->loop);
     query->done(query->request, conn->terms);
 }
 

@@ -34,11 +34,11 @@ static const struct amqp_message *counted(int64_t before, const struct amqp_mess
     return message;
 }
 
-const struct amqp_message *wrap_amqp_message_publish(struct rt_slab_pool *pool,
-                                                     const struct amqp_publication *publication,
-                                                     struct proto_amqp_error *error) {
+const struct amqp_message *wrap_amqp_message_from_publish(
+    struct rt_slab_pool *pool, const struct amqp_publication *publication,
+    struct proto_amqp_error *error) {
     const int64_t before = references;
-    return counted(before, real_amqp_message_publish(pool, publication, error));
+    return counted(before, real_amqp_message_from_publish(pool, publication, error));
 }
 
 const struct amqp_message *wrap_amqp_message_new(struct rt_slab_pool *pool,

@@ -16,10 +16,10 @@ static bool is_planted(unsigned bug) {
     return run.planted_bugs & bug;
 }
 
-void wrap_mqtt_image_of_session(struct mqtt_sessions *sessions,
-                                const struct mqtt_session *session) {
+void wrap_mqtt_image_write_session(struct mqtt_sessions *sessions,
+                                   const struct mqtt_session *session) {
     if (!is_planted(MQTT_BUG_NO_IMAGES) || session->attachment)
-        real_mqtt_image_of_session(sessions, session);
+        real_mqtt_image_write_session(sessions, session);
 }
 
 void wrap_mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
