@@ -24,11 +24,11 @@ gem_sim_test(system
         gem_bookie_node gem_meta_move gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 1500)
 if(TARGET sim_system)
-    foreach(name image_of_session record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan
+    foreach(name image_write_session record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan
             shard_end_open shard_end_close)
         target_link_options(sim_system PRIVATE -Wl,--wrap=mqtt_${name})
     endforeach()
-    foreach(name publish new compact read hold drop would_cycle)
+    foreach(name from_publish new compact read hold drop would_cycle)
         target_link_options(sim_system PRIVATE -Wl,--wrap=amqp_message_${name})
     endforeach()
     foreach(name broker_spill_read proto_amqp_method_decode search_payload_matches trend_table_add
