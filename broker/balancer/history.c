@@ -181,7 +181,7 @@ static void add_bundles(struct broker_load_history *history) {
     for (; bundle; bundle = bundle->hh.next) {
         if (bundle->at && bundle->usual.samples) all[count++] = bundle;
     }
-    if (count) qsort(all, count, sizeof(struct broker_load_bundle *), traffic_compare);
+    if (count) qsort((void *)all, count, sizeof(struct broker_load_bundle *), traffic_compare);
     for (size_t i = 0; i < count && (!most || i < most); i++) {
         struct rt_buf record = {0};
         broker_load_averages_print(all[i], &record);

@@ -1,7 +1,7 @@
 // Protects a log that a state machine numbers and trims itself (broker/names/state_topics.h). A
 // foreign entry would shift its numbers, and its entries have the messages of all tenants.
-#include "broker/names/state_topics.h"
 #include "broker/features/features.h"
+#include "broker/names/state_topics.h"
 #include "broker/topic/topic.h"
 
 static bool client_refuse_if_own(const struct broker_topic *topic, struct broker_refusal *refusal) {

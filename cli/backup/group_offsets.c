@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "broker/backup/renumber.h"
+#include "broker/features/compaction/messages.h"
 #include "broker/names/kafka.h"
 #include "broker/names/mirrors.h"
 #include "broker/names/restored_topics.h"
-#include "broker/features/compaction/messages.h"
 #include "broker/service/groups/formats.h"
 #include "broker/service/groups/topics.h"
 #include "broker/topic/entry.h"

@@ -1,7 +1,7 @@
 // The entries of a compacted topic in a backup: first those of its compacted ledger, then those of
 // the log behind it.
-#include "broker/names/internal_clients.h"
 #include "broker/features/compaction/messages.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/entry.h"
 #include "cli/backup/opened_backup.h"
 

@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "runtime/json/size.h"
-#include "runtime/json/sorted.h"
 #include "runtime/json/find.h"
 #include "runtime/json/load.h"
+#include "runtime/json/size.h"
+#include "runtime/json/sorted.h"
 #include "runtime/json/strings.h"
 #include "runtime/utf8.h"
 

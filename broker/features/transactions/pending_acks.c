@@ -413,6 +413,7 @@ static struct pending_acks *acks_get_or_create(struct broker_subscription *subsc
     broker_ack_log_init(&self->log, topic, subscription->name, &events);
     self->trimming.discarded = on_discarded;
     self->trimming.log = &self->log;
+    // NOLINTNEXTLINE(bugprone-multi-level-implicit-pointer-conversion): the key is a pointer
     HASH_ADD(hh, feature->items, subscription, sizeof(subscription), self);
     return self;
 }

@@ -144,7 +144,7 @@ static void buffer_add_if_needed(struct broker_topic *topic) {
 
 static struct broker_txn **publish_txn_slot(struct broker_feature *feature,
                                             struct broker_publish *publish) {
-    return broker_publish_note(feature, publish);
+    return (struct broker_txn **)broker_publish_note(feature, publish);
 }
 
 static enum broker_publish_decision refuse(struct broker_publish *publish, const char *why) {

@@ -1,12 +1,12 @@
 // The feature `filters`: the state of subscriptions with filters, and its hooks.
 #include "broker/features/queues/filters/filters.h"
 
-#include "broker/names/internal_clients.h"
 #include "broker/features/queues/filters/changes.h"
 #include "broker/features/queues/filters/deliveries.h"
 #include "broker/features/queues/filters/groups.h"
 #include "broker/features/queues/filters/selection.h"
 #include "broker/features/queues/shared/stats.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"

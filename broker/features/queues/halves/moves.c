@@ -1,8 +1,8 @@
 // Moves committed messages to the target, and dead letters to their topic. Each kind has its own
 // mover, so that a failing dead-letter topic delays no commit.
-#include "broker/names/staging_topics.h"
 #include "broker/features/queues/halves/staging.h"
 #include "broker/features/queues/shared/mover_dead_letters.h"
+#include "broker/names/staging_topics.h"
 #include "broker/topic/events.h"
 
 enum { MOVES_MAX = 2000 };  // that a mover has; the others wait in the table

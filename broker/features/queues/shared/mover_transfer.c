@@ -7,7 +7,7 @@
 
 enum {
     TURN_ENTRIES = 100000,  // acknowledged entries that leave `waiting` in one turn
-    TIMEOUT_S = 10  // without an answer of the cursor, then it counts as trouble
+    TIMEOUT_S = 10          // without an answer of the cursor, then it counts as trouble
 };
 
 // A plan that is under way. An entry that needs no move has the ordinal 0.

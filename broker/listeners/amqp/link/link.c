@@ -65,9 +65,10 @@ static void link_pause(struct amqp_link *link, const char *why) {
             (int)link->destination->topic.size, (const char *)link->destination->topic.data, why);
     link->state = AMQP_LINK_PAUSED;
     amqp_pipe_close(&link->pipe, true);
+    const struct rt_backoff backoff = RT_RETRY_FAST;
     // A link has to reconnect well before a new owner stops waiting for its claims.
-    assert(RT_RETRY_FAST.max_ms <= AMQP_GRACE_MS_MIN / 2);
-    rt_timer_backoff(&link->step, RT_RETRY_FAST, link->failures);
+    assert(backoff.max_ms <= AMQP_GRACE_MS_MIN / 2);
+    rt_timer_backoff(&link->step, backoff, link->failures);
 }
 
 static void on_found(struct amqp_search *search, enum amqp_search_result result) {

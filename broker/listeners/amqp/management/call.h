@@ -74,7 +74,7 @@ struct amqp_call {
     json_t *rows;
     size_t unfiltered_count;
     struct amqp_selection *selection;  // listing.h; NULL: `rows` has all rows
-    json_t *facts;  // fanout.h
+    json_t *facts;                     // fanout.h
     const char *node;
     void *state;      // of the present step and its continuations, in the arena
     amqp_step *next;  // runs before the next step of the operation

@@ -11,7 +11,7 @@
 #include "runtime/backoff.h"
 
 enum {
-    TIMEOUT_MS = 3000,  // of a job that waits; its client then repeats it
+    TIMEOUT_MS = 3000,      // of a job that waits; its client then repeats it
     TIMEOUT_MIN_MS = 1000,  // leaves the time to open a transaction
     OVERDUE_MS = 10000      // after the time-out, by which Pulsar's coordinator should have acted
 };

@@ -15,8 +15,6 @@ enum {
     BATCH_SIZE = 256 << 10,
 };
 
-
-
 void mqtt_uplink_stop(struct mqtt_uplink *uplink) {
     uplink->all->caller.abandon(&uplink->open);
     broker_stream_client_stop(&uplink->stream);

@@ -32,7 +32,7 @@ struct request {
     uint32_t demand;
 };
 
-static bool is_compatible(struct comparison *self, struct request request);
+static bool is_compatible(struct comparison *self, struct request q);
 
 static bool work_charge(struct comparison *self, size_t count) {
     self->steps += count;
