@@ -6,9 +6,9 @@
 
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/config/log_configs.h"
-#include "broker/names/restored_topics.h"
 #include "broker/features/transactions/buffer.h"
 #include "broker/features/transactions/restored_commits.h"
+#include "broker/names/restored_topics.h"
 #include "broker/records/partitions.h"
 #include "broker/records/topic_identity.h"
 #include "broker/storage/backup/restored.h"

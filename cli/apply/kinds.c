@@ -4,11 +4,11 @@
 
 #include "broker/auth/rules/rules.h"
 #include "broker/auth/user.h"
+#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/http/call/call.h"
 #include "broker/listeners/kafka/topics/config_table.h"
 #include "broker/names/staging_topics.h"
 #include "broker/names/user_input.h"
-#include "broker/features/queues/shared/queue_settings.h"
 #include "broker/records/partitions.h"
 #include "cli/apply/apply.h"
 #include "cli/users/users.h"

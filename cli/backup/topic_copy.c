@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "broker/backup/renumber.h"
+#include "broker/features/replication/replication.h"
 #include "broker/names/internal_clients.h"
 #include "broker/names/restored_topics.h"
-#include "broker/features/replication/replication.h"
 #include "broker/records/partitions.h"
 #include "broker/storage/backup/jump.h"
 #include "broker/storage/log/pages/pages.h"

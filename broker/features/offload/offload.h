@@ -38,7 +38,7 @@ struct broker_offload {
     struct proto_ml_position wanted;  // by an operator
     unsigned failures, cleaning_failures;  // in a row
     uint64_t next_ns;                      // after a failure
-    char *failure;                    // its reason
+    char *failure;                         // its reason
     // Like `next_ns`, after a failure to delete what attempts have left.
     uint64_t cleaning_ns;
     int64_t spare_attempt;  // of the last run

@@ -5,7 +5,7 @@
 #include "broker/http/cluster/survey_run.h"
 
 enum { INTERVAL_MIN_S = 1, VALID_S = 300 };  // from the end of a survey for the metric
-enum { SURVEYS_MAX = 4 };             // that run for requests at once
+enum { SURVEYS_MAX = 4 };                    // that run for requests at once
 
 // THE METRIC
 

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "broker/backup/service.h"
-#include "broker/http/call/fields.h"
 #include "broker/features/offload/offload.h"
 #include "broker/features/replication/replication.h"
 #include "broker/features/upkeep/upkeep.h"
+#include "broker/http/call/fields.h"
 #include "runtime/config/config_shown.h"
 #include "runtime/machine.h"
 

@@ -1,10 +1,10 @@
 #include "broker/http/cluster/strain.h"
 
+#include "broker/features/queues/shared/stats.h"
+#include "broker/features/upkeep/upkeep.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/call/http_server.h"
 #include "broker/http/cluster/protection.h"
-#include "broker/features/queues/shared/stats.h"
-#include "broker/features/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
 #include "runtime/machine.h"
 #include "runtime/mem.h"

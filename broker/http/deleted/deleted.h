@@ -7,8 +7,8 @@
 #include "broker/auth/decision.h"
 #include "broker/auth/origins_wait.h"
 #include "broker/catalog/schemas/schemas.h"
-#include "broker/http/call/call.h"
 #include "broker/features/upkeep/purge.h"
+#include "broker/http/call/call.h"
 #include "broker/records/queues.h"
 #include "broker/service/rpc/remote.h"
 
@@ -42,7 +42,7 @@ struct deleted_call {
     struct admin_call call;  // its `result` is {"held": records, "notes": texts, "topics": rows}
     struct broker_kept_names names;
     struct deleted_stamp stamp;  // from before the names were listed
-    struct deleted_log *logs;  // of the topic, one for each partition
+    struct deleted_log *logs;    // of the topic, one for each partition
     size_t count, at, inner;
     admin_handler *then;
     // The tenant and the namespace in the path, as they are now.
@@ -98,7 +98,7 @@ void deleted_restore_start(struct deleted_call *self);
 void deleted_restore_refuse(struct deleted_call *self, const char *why);
 
 // records.c. Results live in the call's arena, or are held.
-json_t *deleted_hold(struct deleted_call *self, json_t *value);  // until the call ends
+json_t *deleted_hold(struct deleted_call *self, json_t *value);      // until the call ends
 void deleted_note_add(struct deleted_call *self, const char *text);  // for the answer
 // Whether the topic was deleted from this very tenant, and from this namespace if it exists.
 bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept);

@@ -4,9 +4,9 @@
 
 #include "broker/auth/tables/tables.h"
 #include "broker/config/log_configs.h"
+#include "broker/features/queues/shared/side_log_state.h"
 #include "broker/http/deleted/deleted.h"
 #include "broker/names/restored_topics.h"
-#include "broker/features/queues/shared/side_log_state.h"
 #include "broker/records/partitions.h"
 #include "broker/records/topic_identity.h"
 #include "broker/service/backlogs/placing.h"

@@ -3,9 +3,9 @@
 
 #include "broker/auth/origin_notes.h"
 #include "broker/catalog/policies/policies.h"
+#include "broker/features/replication/shadow_access.h"
 #include "broker/http/deleted/deleted.h"
 #include "broker/names/mirrors.h"
-#include "broker/features/replication/shadow_access.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"

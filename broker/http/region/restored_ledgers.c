@@ -8,9 +8,9 @@
 
 #include "bookie/client/space.h"
 #include "broker/backup/renumber.h"
-#include "broker/http/region/region.h"
 #include "broker/features/compaction/messages.h"
 #include "broker/features/compaction/ownership.h"
+#include "broker/http/region/region.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"

@@ -12,12 +12,12 @@
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/catalog/topic_policies/migration.h"
 #include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/features/replication/shadow_access.h"
 #include "broker/http/call/topic_room.h"
 #include "broker/http/region/region.h"
 #include "broker/names/mirrors.h"
 #include "broker/names/restored_topics.h"
 #include "broker/names/staging_topics.h"
-#include "broker/features/replication/shadow_access.h"
 #include "broker/records/partitions.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/rpc/remote.h"
@@ -26,8 +26,8 @@
 #include "meta/client/records_mount.h"
 #include "meta/client/size_limit.h"
 #include "proto/pulsar/schema_records.h"
-#include "runtime/text/base64.h"
 #include "runtime/backoff.h"
+#include "runtime/text/base64.h"
 
 enum { OFFERS_MAX = 10 };
 

@@ -1,9 +1,9 @@
 #include "broker/http/stats/topic_details.h"
 
+#include "broker/features/trends/stalls.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/stats/lag.h"
 #include "broker/http/stats/topic_stats.h"
-#include "broker/features/trends/stalls.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/log_rules.h"

@@ -32,8 +32,8 @@ struct backlog_call {
                    bool is_aborted);
     struct managed_scan scan;
     uint64_t begun_ns;
-    uint64_t done;            // the mark-delete position when the read began
-    uint64_t passed;          // the last entry of this read that is skipped as a whole; 0: none
+    uint64_t done;    // the mark-delete position when the read began
+    uint64_t passed;  // the last entry of this read that is skipped as a whole; 0: none
     uint64_t entries, messages;
     bool is_incomplete, is_aborted;
     uint64_t wanted;                              // messages to skip

@@ -1,7 +1,7 @@
 #include "broker/service/manage/emptiness.h"
 
-#include "broker/names/staging_topics.h"
 #include "broker/features/compaction/compaction.h"
+#include "broker/names/staging_topics.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/topic_walk.h"
 #include "broker/storage/log/managed_stats.h"
