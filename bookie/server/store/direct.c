@@ -263,7 +263,7 @@ static void batch_reserve(struct bookie_store *store, struct bookie_direct_batch
         rt_slab_get_huge(rt_loop_slabs(store->loop), whole - sizeof(struct rt_slab), NULL);
     size_t skipped = -(uintptr_t)batch->slab->data % RT_FILE_ALIGN;
     batch->memory = batch->slab->data + skipped;
-    batch->capacity = batch->slab->capacity - skipped;
+    batch->capacity = batch->slab->capacity - RT_FILE_ALIGN;  // the same at any address
 }
 
 static void batch_begin(struct bookie_store *store) {
