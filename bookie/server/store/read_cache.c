@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "runtime/hash.h"
 #include "runtime/mem.h"
 
 enum { BUCKETS_MIN = 64, OVERHEAD = 192, KEPT_DIVISOR = 4 };
@@ -17,9 +16,8 @@ struct bookie_extents_of {
 };
 
 struct bookie_cached_slab {
-    uintptr_t address;
+    struct rt_slab *slab;
     size_t extent_count;
-    UT_hash_handle hh;
 };
 
 void bookie_read_cache_init(struct bookie_read_cache *cache, struct rt_budget *budget,
@@ -96,39 +94,33 @@ static size_t charge_of(const struct rt_slab *slab) {
     return sizeof(*slab) + slab->capacity;
 }
 
-static struct bookie_cached_slab *slab_find(const struct bookie_read_cache *cache,
-                                            const struct rt_slab *slab) {
-    const uintptr_t address = (uintptr_t)slab;
-    struct bookie_cached_slab *found;
-    HASH_FIND(hh, cache->slabs, &address, sizeof(address), found);
-    return found;
-}
-
-static void slab_use(struct bookie_read_cache *cache, struct rt_slab *slab) {
-    struct bookie_cached_slab *used = slab_find(cache, slab);
-    if (!used) {
+// The extents of a span are added in a row, so only the latest slab can be shared. Compressed
+// extents between them have slabs of their own.
+static struct bookie_cached_slab *slab_use(struct bookie_read_cache *cache, struct rt_slab *slab,
+                                           bool may_be_shared) {
+    struct bookie_cached_slab *used = cache->latest;
+    if (!used || used->slab != slab) {
         used = RT_NEW(struct bookie_cached_slab);
-        used->address = (uintptr_t)rt_slab_hold(slab);
-        HASH_ADD(hh, cache->slabs, address, sizeof(used->address), used);
+        used->slab = rt_slab_hold(slab);
         cache->bytes += charge_of(slab);
+        if (may_be_shared) cache->latest = used;
     }
     used->extent_count++;
+    return used;
 }
 
-static void slab_unuse(struct bookie_read_cache *cache, struct rt_slab *slab) {
-    struct bookie_cached_slab *used = slab_find(cache, slab);
-    assert(used);
+static void slab_unuse(struct bookie_read_cache *cache, struct bookie_cached_slab *used) {
     if (--used->extent_count) return;
-    HASH_DEL(cache->slabs, used);
-    cache->bytes -= charge_of(slab);
-    rt_slab_drop(slab);
+    if (cache->latest == used) cache->latest = NULL;
+    cache->bytes -= charge_of(used->slab);
+    rt_slab_drop(used->slab);
     rt_free(used);
 }
 
 static void extent_free(struct bookie_read_cache *cache, struct bookie_cached_extent *cached) {
     rt_list_remove(&cached->lru);
     rt_budget_release(cache->budget, OVERHEAD);
-    slab_unuse(cache, cached->slab);
+    slab_unuse(cache, cached->use);
     rt_free(cached);
 }
 
@@ -215,7 +207,7 @@ void bookie_read_cache_add(struct bookie_read_cache *cache, const struct bookie_
     cached->extent = *extent;
     cached->owner = of;
     rt_list_push_back(&cache->lru, &cached->lru);
-    slab_use(cache, slab);
+    cached->use = slab_use(cache, slab, !extent->head.is_compressed);
     rt_budget_charge(cache->budget, OVERHEAD);
     extent_insert(of, cached);
     while (cache->bytes > cache->limit_bytes / KEPT_DIVISOR &&

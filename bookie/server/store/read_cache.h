@@ -18,6 +18,7 @@ struct bookie_cached_extent {
     struct rt_list lru;
     struct rt_slab *slab;         // the cache holds a reference
     struct bookie_extent extent;  // borrows from the slab
+    struct bookie_cached_slab *use;
     struct bookie_extents_of *owner;
 };
 
@@ -27,7 +28,7 @@ struct bookie_read_cache {
     struct rt_list lru;
     struct bookie_extents_of **buckets;
     size_t bucket_count, ledger_count;
-    struct bookie_cached_slab *slabs;  // uthash, by address
+    struct bookie_cached_slab *latest;  // the slab that further extents may share
     size_t bytes;  // charged for the slabs
 };
 
