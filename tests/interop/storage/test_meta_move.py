@@ -322,6 +322,8 @@ class GuardsTest(Case):
             summary(meta("import", "--config", three.servers[0].folder / "zoo.cfg", "--from", self.data))
             three.start_one(0)
             three.wait_serving()
+            # A server closes its clients' connections when it installs a snapshot.
+            wait_until("it has the tree", lambda: "snapshot was installed" in three.servers[2].log())
             client = jute.Client(three.servers[2].port, session=SESSION, password=PASSWORD)
             self.addCleanup(client.close)
             self.assertEqual(call(client, jute.EXISTS, "/owned", False)[0].owner, client.handshake.session)
