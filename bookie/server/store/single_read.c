@@ -91,7 +91,7 @@ static bool front_unpack_now(struct rt_file *file, const struct bookie_location 
 static bool compressed_read_now(struct rt_file *file, const struct bookie_location *location,
                                 int64_t entry, struct rt_buf *body, size_t *read_bytes) {
     struct rt_buf stored = {0}, plain = {0};
-    size_t start, size;
+    size_t start = 0, size = 0;
     bool is_read = front_unpack_now(file, location, tables_end(location), &stored, &plain) &&
                    entry_locate(location, &plain, entry, &start, &size) &&
                    front_unpack_now(file, location, start + size, &stored, &plain);

@@ -657,6 +657,10 @@ static void looked(struct call *call, rt_err err) {
     ((ledger_store_done_fn *)call->done)(op, err);
 }
 
+bool ledger_store_is_suspended(const struct ledger_store *) {
+    return false;
+}
+
 void ledger_store_read(struct ledger_store *store, struct ledger_store_op *op, int64_t ledger,
                        struct rt_arena *arena, struct meta_client_watch *watch,
                        ledger_store_done_fn *done) {
