@@ -7,6 +7,7 @@ import subprocess
 import time
 import unittest
 import urllib.request
+import uuid
 
 import pulsar
 
@@ -37,7 +38,13 @@ class Delayed(PulsarCase):
         producer.close()
 
 
-class Scattered(unittest.TestCase):
+class OwnServerCase(unittest.TestCase):
+    def setUp(self):
+        # On a cluster (Standalone.cluster), a new server still has the topics of earlier tests.
+        self.topic = f"delays-{uuid.uuid4()}"
+
+
+class Scattered(OwnServerCase):
     def test_messages_that_are_due_in_random_order_share_reads_from_the_disk(self):
         count = 8000
         server = Standalone(["dbStorage_readAheadCacheMaxSizeMb=1"])
@@ -46,8 +53,8 @@ class Scattered(unittest.TestCase):
         self.addCleanup(server.end, signal.SIGTERM)
         client = pulsar.Client(server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
         self.addCleanup(client.close)
-        client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared).close()
-        producer = client.create_producer("delays", block_if_queue_full=True, batching_enabled=False)
+        client.subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared).close()
+        producer = client.create_producer(self.topic, block_if_queue_full=True, batching_enabled=False)
         draws, start = random.Random(1), now_ms() + 3000
         for i in range(count):
             producer.send_async(b"%d " % i + draws.randbytes(100).hex().encode() * 3, None,
@@ -56,15 +63,18 @@ class Scattered(unittest.TestCase):
         producer.close()
         server.end(signal.SIGTERM)  # empties the caches
         server.start()
-        consumer = client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared)
-        numbers = [int(consumer.receive(PATIENCE_MS).data().split()[0]) for _ in range(count)]
-        self.assertEqual(sorted(numbers), list(range(count)))
+        consumer = client.subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        messages = [consumer.receive(PATIENCE_MS) for _ in range(count)]
+        self.assertEqual(len({str(message.message_id()) for message in messages}), count, "an entry came twice")
+        self.assertEqual(sorted(int(message.data().split()[0]) for message in messages), list(range(count)))
+        if server.cluster:  # its bookies keep their caches, and have the metric
+            return
         with urllib.request.urlopen(f"http://127.0.0.1:{server.http_port}/metrics") as answer:
             reads = re.search(r"^bookie_read_cache_misses_count\S* (\d+)", answer.read().decode(), re.M)
         self.assertLess(int(reads[1]), count / 4)
 
 
-class Restarting(unittest.TestCase):
+class Restarting(OwnServerCase):
     """What is delayed is known after a restart, without reading the messages."""
 
     def wait_for_log(self, server, words):
@@ -82,8 +92,8 @@ class Restarting(unittest.TestCase):
         self.addCleanup(server.folder.cleanup)
         client = pulsar.Client(server.url, operation_timeout_seconds=60,
                                logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
-        consumer = client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared)
-        producer = client.create_producer("delays", block_if_queue_full=True, batching_enabled=False,
+        consumer = client.subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        producer = client.create_producer(self.topic, block_if_queue_full=True, batching_enabled=False,
                                           send_timeout_millis=PATIENCE_MS)
         soon, late = now_ms() + 8000, now_ms() + 3600000
         for i in range(MANY):
@@ -112,8 +122,8 @@ class Restarting(unittest.TestCase):
         client = pulsar.Client(server.url, operation_timeout_seconds=60,
                                logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
         self.addCleanup(client.close)
-        consumer = client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared)
-        producer = client.create_producer("delays")
+        consumer = client.subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        producer = client.create_producer(self.topic)
         expected = set(range(0, 250, 10))
         for i in range(250):
             producer.send_async(str(i).encode(), None, deliver_at=now_ms() + (3000 if i in expected else 3600000))
@@ -125,7 +135,7 @@ class Restarting(unittest.TestCase):
                        check=True)
         server.end(signal.SIGKILL)
         server.start()
-        consumer = client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared)
+        consumer = client.subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
         self.assertEqual({int(consumer.receive(PATIENCE_MS).data()) for _ in expected}, expected)
         self.wait_for_log(server, "delays cannot be read")
 
