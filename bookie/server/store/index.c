@@ -462,18 +462,57 @@ static rt_err finder_read(const struct bookie_finder *finder, struct bookie_loca
     return location->ledger == finder->ledger ? RT_OK : RT_ENOTFOUND;
 }
 
+// Adds the extent at the iterator to the window.
+static void window_add(struct bookie_finder *finder) {
+    struct bookie_location location;
+    finder->end = finder_read(finder, &location);
+    if (finder->end) return;
+    struct bookie_location *slot = &finder->window[finder->count % BOOKIE_FINDER_WINDOW];
+    if (finder->count++ >= BOOKIE_FINDER_WINDOW) finder->known_above = slot->first;
+    *slot = location;
+}
+
+// Returns the extent `at`, or NULL if the iterator has ended before it.
+static const struct bookie_location *window_peek(struct bookie_finder *finder) {
+    if (finder->at == finder->count && !finder->end) {
+        rt_kv_iter_next(finder->iter);
+        window_add(finder);
+    }
+    return finder->at < finder->count ? &finder->window[finder->at % BOOKIE_FINDER_WINDOW] : NULL;
+}
+
+// Goes to the first extent that begins at `first` or later, if it is in the window or a few steps
+// behind it. Returns false if a seek is needed.
+static bool window_reach(struct bookie_finder *finder, int64_t first) {
+    enum { STEPS_MAX = 6 };  // they cost about as much as a seek
+    if (!finder->count || first <= finder->known_above) return false;
+    const struct bookie_location *at = &finder->window[(finder->count - 1) % BOOKIE_FINDER_WINDOW];
+    if ((first - at->last) / STEPS_MAX > at->last - at->first) return false;
+    const size_t limit = finder->count + STEPS_MAX;
+    finder->at = finder->count > BOOKIE_FINDER_WINDOW ? finder->count - BOOKIE_FINDER_WINDOW : 0;
+    for (; finder->at < limit && (at = window_peek(finder)); finder->at++) {
+        if (at->first >= first) return true;
+    }
+    return false;
+}
+
+static void window_seek(struct bookie_finder *finder, int64_t first) {
+    uint8_t key[BOOKIE_EXTENT_KEY];
+    rt_kv_iter_seek(finder->iter, extent_key(finder->ledger, first, 0, key));
+    finder->count = finder->at = 0;
+    finder->known_above = first - 1;
+    window_add(finder);
+}
+
 // It moves forward, because each step back costs the key-value store as much as a search.
 rt_err bookie_finder_near(struct bookie_finder *finder, int64_t from, int64_t to, bool begins,
                           struct bookie_location *location) {
-    uint8_t key[BOOKIE_EXTENT_KEY];
-    if (begins) {
-        int64_t first = from > (int64_t)finder->span_max ? from - (int64_t)finder->span_max : 0;
-        rt_kv_iter_seek(finder->iter, extent_key(finder->ledger, first, 0, key));
-    } else {
-        rt_kv_iter_next(finder->iter);
-    }
-    rt_err err = finder_read(finder, location);
-    if (err) return err;
+    int64_t first = from > (int64_t)finder->span_max ? from - (int64_t)finder->span_max : 0;
+    if (begins && !window_reach(finder, first)) window_seek(finder, first);
+    const struct bookie_location *next = window_peek(finder);
+    if (!next) return finder->end;
+    finder->at++;
+    *location = *next;
     return location->first <= to ? RT_OK : RT_ENOTFOUND;
 }
 
@@ -507,12 +546,7 @@ rt_err bookie_finder_is_covered(struct bookie_finder *finder,
 
 rt_err bookie_finder_each(struct bookie_finder *finder, bool *has_begun,
                           struct bookie_location *location) {
-    uint8_t key[BOOKIE_EXTENT_KEY];
-    if (*has_begun) {
-        rt_kv_iter_next(finder->iter);
-    } else {
-        rt_kv_iter_seek(finder->iter, extent_key(finder->ledger, 0, 0, key));
-    }
+    bool begins = !*has_begun;
     *has_begun = true;
-    return finder_read(finder, location);
+    return bookie_finder_near(finder, 0, INT64_MAX, begins, location);
 }

@@ -119,11 +119,19 @@ rt_err bookie_location_read(struct rt_bytes key, struct rt_bytes value,
 rt_err bookie_index_extent_now(struct rt_kv *kv, int64_t ledger, int64_t first, uint64_t generation,
                                struct bookie_location *location);
 
-// Searches the extents of one ledger in a consistent view of the index.
+enum { BOOKIE_FINDER_WINDOW = 8 };
+
+// Searches the extents of one ledger in a consistent view of the index. A search near the one
+// before needs no seek in the key-value store.
 struct bookie_finder {
     struct rt_kv_iter *iter;
     int64_t ledger;
     uint32_t span_max;
+    // A ring of the extents that the iterator has passed last. It stands at the newest of them.
+    struct bookie_location window[BOOKIE_FINDER_WINDOW];
+    size_t count, at;     // since the last seek: extents passed; the next one to return
+    int64_t known_above;  // the window lacks no passed extent whose first entry is above this
+    rt_err end;           // why the iterator cannot go on; RT_OK: it can
 };
 // snapshot: NULL for the current state of the index.
 void bookie_finder_init(struct bookie_finder *finder, struct rt_kv *kv,
