@@ -96,9 +96,8 @@ static void load_read_now(struct bookie_load *load) {
     if (!handle) return;
     if (load->single < 0)
         load->err = bookie_extent_read_now(handle, &load->location, load->memory, &load->extent);
-    else if (!bookie_single_read_now(handle, &load->location, load->single, &load->single_body,
-                                     &load->single_bytes))
-        rt_buf_clear(&load->single_body);
+    else
+        bookie_singles_read_now(&load->singles, handle, &load->location);
 }
 
 // Returns whether it has read and verified all extents.
@@ -184,7 +183,7 @@ static void failure_log(const struct bookie_load *load) {
 static void load_free(struct bookie_load *load) {
     rt_list_remove(&load->link);
     if (load->slab) rt_slab_drop(load->slab);
-    rt_buf_fini(&load->single_body);
+    rt_buf_fini(&load->singles.bodies);
     rt_free(load);
 }
 
@@ -215,7 +214,7 @@ static void load_end(struct bookie_load *load) {
     if (load->err) {
         failure_log(load);
     } else if (load->single >= 0) {
-        store->stats.disk_read_bytes += load->single_bytes;
+        store->stats.disk_read_bytes += load->singles.read_bytes;
     } else {
         store->stats.disk_read_bytes += BOOKIE_EXTENT_HEADER + load->location.stored_size;
         if (!load->is_covered) bookie_read_cache_add(&store->read_cache, &load->extent, load->slab);
@@ -420,6 +419,7 @@ rt_err bookie_load_start(struct bookie_reads *reads, const struct bookie_locatio
     load->location = *location;
     load->is_covered = is_covered;
     load->single = single;
+    if (single >= 0) (void)bookie_singles_add(&load->singles, single);
     load->is_bulk = single < 0 && reads->batch_bytes >= BULK_BYTES;
     load->file = file;
     load->charge = rt_slab_charge_size(BOOKIE_EXTENT_HEADER + (size_t)location->plain_size);

@@ -17,7 +17,7 @@ struct bookie_load {
     bool is_covered;  // a newer extent overlaps it, or the index has changed: it is not cached
     bool is_queued;
     bool is_bulk;        // of a large batch read: it may be part of a span
-    int64_t single;      // the only entry that is read (single_read.h); -1: the whole extent
+    int64_t single;      // the first entry of `singles`; -1: the whole extent is read
     struct rt_list ops;  // struct bookie_read_op; empty: read-ahead
     // Used by the worker.
     struct rt_work work;
@@ -30,8 +30,7 @@ struct bookie_load {
     uint8_t *memory;  // in the slab, for the header and the uncompressed payload
     size_t charge;
     struct bookie_extent extent;
-    struct rt_buf single_body;  // empty: the extent has to be loaded after all
-    size_t single_bytes;        // read from the file
+    struct bookie_singles singles;
     rt_err err;
 };
 

@@ -165,19 +165,6 @@ static rt_err target_look(struct bookie_finder *finder, struct bookie_target *ta
     return bookie_finder_is_covered(finder, &target->location, &target->is_covered);
 }
 
-// If the entry lies in the compressed extent of the target before, both share that lookup and one
-// load of the extent.
-static bool target_join(struct bookie_target *before, struct bookie_target *target) {
-    const struct bookie_location *location = &before->location;
-    if (before->err || !bookie_location_is_compressed(location) || before->is_covered ||
-        before->before != target->before || target->entry < location->first ||
-        target->entry > location->last)
-        return false;
-    target->location = *location;
-    target->is_covered = target->is_single = before->is_single = false;
-    return true;
-}
-
 static bool is_behind(const struct bookie_location *at, const struct bookie_location *other) {
     return at->first != other->first ? at->first > other->first
                                      : at->generation > other->generation;
@@ -256,7 +243,7 @@ static void look_run(struct rt_work *work) {
     reads->ahead_count = 0;
     for (unsigned i = 0; i < reads->target_count; i++) {
         struct bookie_target *target = &reads->targets[i];
-        target->err = i && target_join(target - 1, target) ? RT_OK : target_look(&finder, target);
+        target->err = target_look(&finder, target);
         if (is_batch(target)) ahead_look(reads, &finder, target);
     }
     reads->batch_bytes = batch_bytes_sum(reads);
@@ -279,12 +266,31 @@ static struct bookie_load *load_of(struct bookie_reads *reads,
     return NULL;
 }
 
+// Adds the target to a single read of the same compressed extent that has not begun, and returns
+// that load, or NULL. It takes the whole extent if the target needs that, or is one too many.
+static struct bookie_load *single_join(struct bookie_reads *reads,
+                                       const struct bookie_target *target) {
+    const struct bookie_location *location = &target->location;
+    if (!bookie_location_is_compressed(location)) return NULL;
+    rt_list_each (link, &reads->loads) {
+        struct bookie_load *load = rt_container_of(link, struct bookie_load, link);
+        if (!load->is_queued || load->location.file != location->file ||
+            load->location.offset != location->offset)
+            continue;
+        if (!target->is_single || !bookie_singles_add(&load->singles, target->entry))
+            load->single = -1;
+        return load;
+    }
+    return NULL;
+}
+
 static void target_load(struct bookie_reads *reads, const struct bookie_target *target) {
     struct bookie_read_op *op = target->op;
     struct bookie_load *load = load_of(reads, &target->location);
+    if (!load) load = single_join(reads, target);
     rt_err err = RT_OK;
     int64_t single = target->is_single ? target->entry : -1;
-    if (single >= 0 && bookie_location_is_compressed(&target->location) &&
+    if (!load && single >= 0 && bookie_location_is_compressed(&target->location) &&
         !bookie_neighbourhoods_note_extent(&reads->store->reading.recent, &target->location))
         single = -1;
     if (!load) err = bookie_load_start(reads, &target->location, target->is_covered, single, &load);
@@ -410,12 +416,11 @@ static void group_go_on(struct bookie_reads *reads) {
 
 static void op_loaded(struct bookie_load *load, struct bookie_read_op *op) {
     struct bookie_store *store = load->store;
-    struct rt_bytes body;
+    struct rt_bytes body = bookie_singles_find(&load->singles, op->found);
     if (load->err) {
         op_complete(store, op, load->err);
-    } else if (load->single_body.size > 0) {
-        op->body = rt_slice_copy(rt_loop_slabs(store->loop), &store->machine->budget,
-                                 rt_buf_bytes(&load->single_body));
+    } else if (body.size > 0) {
+        op->body = rt_slice_copy(rt_loop_slabs(store->loop), &store->machine->budget, body);
         op_complete(store, op, RT_OK);
     } else if (load->single >= 0) {
         op->is_scattered = false;

@@ -4,6 +4,7 @@
 
 #include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/codec.h"
+#include "runtime/mem.h"
 
 enum { NEIGHBOURS = 4, ENTRIES_MIN = 4, EXTENT_BYTES_MIN = 16 << 10 };
 // The beginning of an LZ4 block is compressed less than the rest.
@@ -33,14 +34,25 @@ bool bookie_single_read_is_cheaper(const struct bookie_location *location) {
     return location->count >= ENTRIES_MIN && location->plain_size >= EXTENT_BYTES_MIN;
 }
 
-// Appends exactly `size` bytes of the file.
-static bool bytes_append_now(struct rt_file *file, uint64_t offset, size_t size,
-                             struct rt_buf *out) {
+bool bookie_singles_add(struct bookie_singles *singles, int64_t entry) {
+    if (singles->count == BOOKIE_SINGLES_MAX) return false;
+    singles->items[singles->count++] = (struct bookie_single){.entry = entry};
+    return true;
+}
+
+struct rt_bytes bookie_singles_find(const struct bookie_singles *singles, int64_t entry) {
+    for (unsigned i = 0; i < singles->count; i++) {
+        const struct bookie_single *item = &singles->items[i];
+        if (item->entry == entry && item->size)
+            return RT_BYTES(singles->bodies.data + item->start, item->size);
+    }
+    return (struct rt_bytes){0};
+}
+
+// Reads exactly `size` bytes of the file.
+static bool bytes_read_now(struct rt_file *file, uint64_t offset, uint8_t *memory, size_t size) {
     size_t got = 0;
-    rt_buf_reserve(out, size);
-    if (!size || rt_file_read_now(file, offset, out->data + out->size, size, &got)) return false;
-    out->size += got;
-    return got == size;
+    return size && !rt_file_read_now(file, offset, memory, size, &got) && got == size;
 }
 
 static size_t tables_end(const struct bookie_location *location) {
@@ -48,69 +60,126 @@ static size_t tables_end(const struct bookie_location *location) {
     return bookie_extent_size(location->count, 0, has_gaps);
 }
 
-static bool entry_locate(const struct bookie_location *location, const struct rt_buf *front,
-                         int64_t entry, size_t *start, size_t *size) {
-    return bookie_extent_locate(rt_buf_bytes(front), entry, start, size) &&
-           *start + *size <= BOOKIE_EXTENT_HEADER + (size_t)location->plain_size;
-}
-
-static bool plain_read_now(struct rt_file *file, const struct bookie_location *location,
-                           int64_t entry, struct rt_buf *body) {
-    size_t start, size;
-    if (!bytes_append_now(file, location->offset, tables_end(location), body) ||
-        !entry_locate(location, body, entry, &start, &size))
-        return false;
-    rt_buf_clear(body);
-    return bytes_append_now(file, location->offset + start, size, body);
-}
-
-// Replaces `plain` by the first `end` bytes of the extent as if it were not compressed. `stored`
-// has what was read of the extent so far. It grows by an estimate, and else to the whole extent.
-static bool front_unpack_now(struct rt_file *file, const struct bookie_location *location,
-                             size_t end, struct rt_buf *stored, struct rt_buf *plain) {
-    const size_t all = BOOKIE_EXTENT_HEADER + (size_t)location->stored_size;
-    const size_t size = end - BOOKIE_EXTENT_HEADER;
-    const size_t guess = (size_t)((uint64_t)size * location->stored_size / location->plain_size);
-    rt_buf_clear(plain);
-    rt_buf_reserve(plain, end);
-    for (size_t wanted = guess + guess / 8 + FRONT_SLACK;; wanted = all) {
-        if (wanted > all) wanted = all;
-        if (wanted > stored->size &&
-            !bytes_append_now(file, location->offset + stored->size, wanted - stored->size, stored))
-            return false;
-        struct rt_bytes block = rt_bytes_skip(rt_buf_bytes(stored), BOOKIE_EXTENT_HEADER);
-        if (rt_lz4_expand_front(block, plain->data + BOOKIE_EXTENT_HEADER, size) == size) break;
-        if (stored->size == all) return false;
+// Sets `start` and `size` of each item to its place in the unpacked extent, or its size to 0.
+// Returns where the last of them ends.
+static size_t items_locate(struct bookie_singles *singles, const struct bookie_location *location,
+                           const uint8_t *front) {
+    const struct rt_bytes tables = RT_BYTES(front, tables_end(location));
+    size_t end = 0;
+    for (struct bookie_single *at = singles->items; at < singles->items + singles->count; at++) {
+        if (!bookie_extent_locate(tables, at->entry, &at->start, &at->size) ||
+            at->start + at->size > BOOKIE_EXTENT_HEADER + (size_t)location->plain_size)
+            at->size = 0;
+        else if (at->start + at->size > end)
+            end = at->start + at->size;
     }
-    memcpy(plain->data, stored->data, BOOKIE_EXTENT_HEADER);
-    plain->size = end;
+    return end;
+}
+
+// Moves the located entries into `bodies`: from the unpacked extent, or with NULL from the file.
+static void items_take_now(struct bookie_singles *singles, struct rt_file *file,
+                           const struct bookie_location *location, const uint8_t *plain) {
+    const struct proto_ledger_keys keys = {.digest = PROTO_DIGEST_CRC32C};
+    struct proto_entry opened;
+    for (struct bookie_single *at = singles->items; at < singles->items + singles->count; at++) {
+        if (!at->size) continue;
+        rt_buf_reserve(&singles->bodies, at->size);
+        uint8_t *body = singles->bodies.data + singles->bodies.size;
+        if (plain)
+            memcpy(body, plain + at->start, at->size);
+        else
+            singles->read_bytes += at->size;
+        if ((!plain && !bytes_read_now(file, location->offset + at->start, body, at->size)) ||
+            proto_entry_open(&keys, RT_BYTES(body, at->size), location->ledger, at->entry, &opened))
+            at->size = 0;
+        at->start = singles->bodies.size;
+        singles->bodies.size += at->size;
+    }
+}
+
+static void plain_read_now(struct bookie_singles *singles, struct rt_file *file,
+                           const struct bookie_location *location) {
+    uint8_t *tables = rt_alloc(tables_end(location));
+    if (bytes_read_now(file, location->offset, tables, tables_end(location)) &&
+        items_locate(singles, location, tables))
+        items_take_now(singles, file, location, NULL);
+    rt_free(tables);
+}
+
+// COMPRESSED EXTENTS. LZ4 refers back to earlier bytes, so they are unpacked from their beginning.
+
+struct front {
+    struct rt_file *file;
+    const struct bookie_location *location;
+    uint8_t *stored, *plain;  // each has room for the whole extent with its header
+    size_t stored_size;       // read so far
+};
+
+// Reads the stored extent up to `end`, or all of it if it is shorter.
+static bool front_read_now(struct front *front, size_t end) {
+    const size_t all = BOOKIE_EXTENT_HEADER + (size_t)front->location->stored_size;
+    const size_t from = front->stored_size;
+    if (end > all) end = all;
+    if (end <= from) return true;
+    front->stored_size = end;
+    return bytes_read_now(front->file, front->location->offset + from, front->stored + from,
+                          end - from);
+}
+
+// Estimates how many stored bytes are needed for the first `size` unpacked ones.
+static size_t stored_guess(const struct bookie_location *location, uint64_t size) {
+    const size_t guess = (size_t)(size * location->stored_size / location->plain_size);
+    return guess + guess / 8 + FRONT_SLACK;
+}
+
+// Fills `plain` with the first `end` bytes of the extent as if it were not compressed.
+static bool front_unpack_now(struct front *front, size_t end) {
+    const size_t size = end - BOOKIE_EXTENT_HEADER;
+    for (size_t wanted = stored_guess(front->location, size);; wanted = SIZE_MAX) {
+        if (!front_read_now(front, wanted)) return false;
+        const struct rt_bytes stored = RT_BYTES(front->stored, front->stored_size);
+        if (rt_lz4_expand_front(rt_bytes_skip(stored, BOOKIE_EXTENT_HEADER),
+                                front->plain + BOOKIE_EXTENT_HEADER, size) == size)
+            break;
+        if (wanted == SIZE_MAX) return false;
+    }
+    memcpy(front->plain, front->stored, BOOKIE_EXTENT_HEADER);
     return true;
 }
 
-// LZ4 refers back to earlier bytes, so the extent is unpacked from its beginning up to the entry.
-static bool compressed_read_now(struct rt_file *file, const struct bookie_location *location,
-                                int64_t entry, struct rt_buf *body, size_t *read_bytes) {
-    struct rt_buf stored = {0}, plain = {0};
-    size_t start = 0, size = 0;
-    bool is_read = front_unpack_now(file, location, tables_end(location), &stored, &plain) &&
-                   entry_locate(location, &plain, entry, &start, &size) &&
-                   front_unpack_now(file, location, start + size, &stored, &plain);
-    if (is_read) rt_buf_append(body, RT_BYTES(plain.data + start, size));
-    *read_bytes = stored.size;
-    rt_buf_fini(&stored);
-    rt_buf_fini(&plain);
-    return is_read;
+// Estimates from their ids where the entries end, so that one read of the file mostly suffices.
+static uint64_t end_guess(const struct bookie_singles *singles,
+                          const struct bookie_location *location) {
+    enum { SPARE_ENTRIES = 2 };
+    int64_t last = location->first;
+    for (unsigned i = 0; i < singles->count; i++) {
+        if (singles->items[i].entry > last) last = singles->items[i].entry;
+    }
+    return ((uint64_t)(last - location->first) + 1 + SPARE_ENTRIES) * location->plain_size /
+           ((uint64_t)(location->last - location->first) + 1);
 }
 
-bool bookie_single_read_now(struct rt_file *file, const struct bookie_location *location,
-                            int64_t entry, struct rt_buf *body, size_t *read_bytes) {
-    const struct proto_ledger_keys keys = {.digest = PROTO_DIGEST_CRC32C};
-    struct proto_entry opened;
-    bool is_compressed = bookie_location_is_compressed(location);
-    rt_buf_clear(body);
-    bool is_read = is_compressed ? compressed_read_now(file, location, entry, body, read_bytes)
-                                 : plain_read_now(file, location, entry, body);
-    if (!is_compressed) *read_bytes = body->size;
-    return is_read &&
-           !proto_entry_open(&keys, rt_buf_bytes(body), location->ledger, entry, &opened);
+static void compressed_read_now(struct bookie_singles *singles, struct rt_file *file,
+                                const struct bookie_location *location) {
+    const size_t room = BOOKIE_EXTENT_HEADER + (size_t)location->plain_size;
+    struct front front = {.file = file, .location = location, .plain = rt_alloc(2 * room)};
+    front.stored = front.plain + room;
+    const size_t guess = stored_guess(location, end_guess(singles, location));
+    size_t end = 0;
+    bool is_unpacked = tables_end(location) <= room && front_read_now(&front, guess) &&
+                       front_unpack_now(&front, tables_end(location)) &&
+                       (end = items_locate(singles, location, front.plain)) &&
+                       front_unpack_now(&front, end);
+    if (is_unpacked) items_take_now(singles, file, location, front.plain);
+    for (unsigned i = 0; !is_unpacked && i < singles->count; i++) singles->items[i].size = 0;
+    singles->read_bytes = front.stored_size;
+    rt_free(front.plain);
+}
+
+void bookie_singles_read_now(struct bookie_singles *singles, struct rt_file *file,
+                             const struct bookie_location *location) {
+    if (bookie_location_is_compressed(location))
+        compressed_read_now(singles, file, location);
+    else
+        plain_read_now(singles, file, location);
 }

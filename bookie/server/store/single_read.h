@@ -7,7 +7,8 @@
 // also finds damage.
 //
 // A compressed extent is read and unpacked only as far as the entry. That is half of the work on
-// average, so a second recent read of the same extent loads it. Private to bookie/server/store.
+// average, so a second recent read of the same extent loads it. Entries that are wanted at the same
+// time share one read, which goes as far as the last of them. Private to bookie/server/store.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_SINGLE_READ_H
 #define GEMINGA_BOOKIE_SERVER_STORE_SINGLE_READ_H
 
@@ -34,9 +35,26 @@ static inline bool bookie_location_is_compressed(const struct bookie_location *l
 
 // Returns whether one entry can be read without the rest of this extent, and doing so saves much.
 bool bookie_single_read_is_cheaper(const struct bookie_location *location);
-// Reads one entry into `body`, replacing its content. Returns false if the whole extent has to be
-// loaded.
-bool bookie_single_read_now(struct rt_file *file, const struct bookie_location *location,
-                            int64_t entry, struct rt_buf *body, size_t *read_bytes);
+
+// For more entries the extent is loaded and cached, because yet more are likely to follow.
+enum { BOOKIE_SINGLES_MAX = 8 };
+
+// Entries of one extent that are read without it. Zero-initialised.
+struct bookie_singles {
+    struct bookie_single {
+        int64_t entry;
+        size_t start, size;  // in `bodies`
+    } items[BOOKIE_SINGLES_MAX];
+    unsigned count;
+    struct rt_buf bodies;
+    size_t read_bytes;  // from the file
+};
+
+// Returns false if there is no room for the entry.
+bool bookie_singles_add(struct bookie_singles *singles, int64_t entry);
+void bookie_singles_read_now(struct bookie_singles *singles, struct rt_file *file,
+                             const struct bookie_location *location);
+// Returns a verified entry. Empty: the whole extent has to be loaded for it.
+struct rt_bytes bookie_singles_find(const struct bookie_singles *singles, int64_t entry);
 
 #endif

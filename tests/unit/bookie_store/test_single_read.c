@@ -94,32 +94,46 @@ enum { TOGETHER = 100 };
 static struct {
     struct fixture *fixture;
     struct bookie_read_op ops[TOGETHER];
-    unsigned left;
+    int64_t entries[TOGETHER];
+    unsigned count, left;
 } together;
 
 static void together_done(struct bookie_read_op *op, rt_err err) {
     uint8_t memory[SIZE_MAX_BYTES];
-    cr_assert_eq(err, RT_OK);
-    cr_assert(rt_bytes_equal(rt_slice_bytes(op->body), entry_make(op->entry, memory)));
+    cr_assert_eq(err, op->entry % written.stride ? RT_ENOTFOUND : RT_OK);
+    cr_assert(err || rt_bytes_equal(rt_slice_bytes(op->body), entry_make(op->entry, memory)));
     rt_slice_drop(&op->body);
     if (--together.left == 0) fixture_done(together.fixture, RT_OK);
 }
 
 static void together_piece(struct fixture *fixture) {
     together.fixture = fixture;
-    together.left = TOGETHER;
-    for (int64_t i = 0; i < TOGETHER; i++) {
+    together.left = together.count;
+    for (unsigned i = 0; i < together.count; i++) {
         together.ops[i] = (struct bookie_read_op){
-            .ledger = fixture->ledger, .entry = i * ENTRIES / TOGETHER, .done = together_done};
+            .ledger = fixture->ledger, .entry = together.entries[i], .done = together_done};
         bookie_store_read(fixture->store, &together.ops[i]);
     }
 }
 
-SINGLE_CASE(many_reads_at_once_take_only_their_entries) {
-    fill(fixture, PROTO_DIGEST_CRC32C, 1);
+// The first entry has an index lookup of its own, and the others wait for the next one.
+static void together_read(struct fixture *fixture, const int64_t *entries, unsigned count) {
+    memcpy(together.entries, entries, count * sizeof(*entries));
+    together.count = count;
     struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
     fixture_run(fixture, together_piece);
     fixture_release(fixture, ledger);
+}
+
+static void spread_read(struct fixture *fixture) {
+    int64_t entries[TOGETHER];
+    for (int64_t i = 0; i < TOGETHER; i++) entries[i] = i * ENTRIES / TOGETHER;
+    together_read(fixture, entries, TOGETHER);
+}
+
+SINGLE_CASE(many_reads_at_once_take_only_their_entries) {
+    fill(fixture, PROTO_DIGEST_CRC32C, 1);
+    spread_read(fixture);
     cr_assert_leq(fixture_stats(fixture).disk_read_bytes, TOGETHER * SIZE_MAX_BYTES);
 }
 
@@ -184,10 +198,31 @@ SINGLE_CASE(entries_are_found_anywhere_in_compressed_extents_with_gaps) {
 
 SINGLE_CASE(reads_in_the_same_compressed_extent_share_a_load) {
     compressed_fill(fixture, 1);
-    struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
-    fixture_run(fixture, together_piece);
-    fixture_release(fixture, ledger);
+    spread_read(fixture);
     cr_assert_leq(fixture_stats(fixture).disk_reads, 17 + 2);
+}
+
+SINGLE_CASE(a_shared_read_of_a_compressed_extent_ends_at_its_last_entry) {
+    compressed_fill(fixture, 1);
+    together_read(fixture, (const int64_t[]){62, 9, 1, 5}, 4);
+    cr_assert_eq(fixture_stats(fixture).disk_reads, 2);
+    cr_assert_leq(fixture_stats(fixture).disk_read_bytes, 24 * PAYLOAD);
+    const uint64_t hits = fixture_stats(fixture).read_cache_hits;
+    cr_assert_eq(entry_read(fixture, 40), RT_OK);
+    cr_assert_eq(fixture_stats(fixture).read_cache_hits, hits, "the extent was not cached");
+}
+
+SINGLE_CASE(many_reads_in_a_compressed_extent_load_and_cache_it) {
+    compressed_fill(fixture, 1);
+    together_read(fixture, (const int64_t[]){100, 0, 4, 8, 12, 16, 20, 24, 28, 32, 36}, 11);
+    cr_assert_eq(entry_read(fixture, 50), RT_OK);
+    cr_assert_eq(fixture_stats(fixture).disk_reads, 2);
+}
+
+SINGLE_CASE(a_gap_spares_the_entries_that_share_its_read) {
+    compressed_fill(fixture, 2);
+    together_read(fixture, (const int64_t[]){300, 2, 21, 40}, 4);
+    cr_assert_eq(fixture_stats(fixture).disk_reads, 3, "only the gap needs the whole extent");
 }
 
 SINGLE_CASE(a_second_read_in_a_compressed_extent_loads_it) {
