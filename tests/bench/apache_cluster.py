@@ -36,6 +36,7 @@ class ZooKeeper(Scripted, tiers.Meta):
 
 class Bookie(Scripted, tiers.Bookie):
     script, file_name, variable = "bookie", "bookkeeper.conf", "PULSAR_BOOKKEEPER_CONF"
+    apache_ready = "Started component"  # releases differ in what follows
 
 
 class Broker(Scripted, tiers.Broker):
@@ -64,10 +65,10 @@ class ApacheCluster:
         try:
             self.meta.start()
             with open(folder / "init.log", "wb") as log:
-                subprocess.run([*tiers.apache_java({}), "org.apache.pulsar.PulsarClusterMetadataSetup",
+                subprocess.run([home / "bin/pulsar", "initialize-cluster-metadata",
                                 "--cluster", "bench", "--metadata-store", store, "--configuration-metadata-store",
                                 store, "--web-service-url", self.broker.http, "--broker-service-url", self.url],
-                               cwd=folder, check=True, stdout=log, stderr=log)
+                               env=os.environ | {"PULSAR_LOG_DIR": str(folder)}, check=True, stdout=log, stderr=log)
             tiers.Tiers.start_together([*self.bookies, self.broker])
         except BaseException:
             self.close()

@@ -2,6 +2,7 @@
 Geminga's and Apache Pulsar's.
 
     ./bench cluster [--quick] [--only flat,latency] [--rounds N] [--seconds N] [--warm-up N] [--rates N,...]
+                    [--apache DIRECTORY]
 
 Apache's pulsar-perf sends 1 KiB of random bytes to each of several topics in turn, and consumes them at the same time.
 A run is void unless as many messages were acknowledged and received as were sent. Figures are medians of all rounds.
@@ -31,7 +32,7 @@ from tests.bench.compare import cpu_s, median_of  # noqa: E402
 from tests.bench.plot import curves  # noqa: E402
 from tests.bench.pulsar_cluster import Cluster  # noqa: E402
 from tests.bench.pulsar_costs import thread_times  # noqa: E402
-from tests.bench.pulsar_servers import VERSION, apache_pulsar  # noqa: E402
+from tests.bench.pulsar_servers import VERSION, add_apache_option, apache_pulsar, compared_pulsar  # noqa: E402
 from tests.interop.support.registries import kept  # noqa: E402
 from tests.interop.support.servers import wait_until  # noqa: E402
 
@@ -192,16 +193,17 @@ def main() -> None:
     compare.add_options(parser, SECTIONS, FULL, QUICK)
     parser.add_argument("--rates", default="2000,10000,30000", help="messages a second at which latency is measured")
     parser.add_argument("--plot", type=Path, default=ROOT / "build/cluster.svg", help="build/cluster.svg by default")
+    add_apache_option(parser)
     options = compare.parse(parser, SECTIONS, FULL, QUICK)
     rates = sorted(map(int, options.rates.split(","))) if "latency" in options.only else []
     loads = {rate: ("-r", rate) for rate in rates} | (FLAT if "flat" in options.only else {})
-    home, begun, ticks = apache_pulsar().resolve(), time.monotonic(), compare.processor_ticks()
+    home, begun, ticks = compared_pulsar(options), time.monotonic(), compare.processor_ticks()
     compare.allow_all_files()
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.data) as own:
         folder = Path(own).resolve()
         with closing(ApacheCluster(folder / "apache", home, BOOKIES)) as theirs, \
-                closing(Perf(folder, home, options.topics)) as perf:
-            print(f"Apache Pulsar {VERSION} has started after {time.monotonic() - begun:.0f} s", flush=True)
+                closing(Perf(folder, apache_pulsar(), options.topics)) as perf:
+            print(f"Apache's cluster has started after {time.monotonic() - begun:.0f} s", flush=True)
             results = run_rounds(folder, perf, theirs, loads, options)
     if "flat" in options.only:
         print_flat(results)

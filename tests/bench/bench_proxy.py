@@ -26,7 +26,7 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT))
 
 from tests.bench.compare import cpu_s  # noqa: E402
-from tests.bench.pulsar_servers import Geminga, apache_pulsar  # noqa: E402
+from tests.bench.pulsar_servers import Geminga, add_apache_option, compared_pulsar  # noqa: E402
 from tests.interop.support.certificates import Certificates  # noqa: E402
 from tests.interop.support.proxies import CONNECTED, ApacheProxy, Peer, Proxy  # noqa: E402
 from tests.interop.support.servers import free_ports, program, wait_until  # noqa: E402
@@ -146,9 +146,10 @@ def main():
     parser.add_argument("--seconds", type=int, default=8, help="of each load")
     parser.add_argument("--warm-up", type=int, default=15, help="seconds of each load in which Java compiles its code")
     parser.add_argument("--tunnels", type=int, default=4000)
+    add_apache_option(parser)
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    home = apache_pulsar()
+    home = compared_pulsar(options)
     print(f"The goals are a ratio of {CPU_GOAL:.2f} and {MEMORY_GOAL >> 10} KiB for an idle tunnel, at most.")
     with tempfile.TemporaryDirectory(prefix="bench-proxy-") as folder:
         certificates, https_port = Certificates(folder), free_ports(1)[0]

@@ -40,7 +40,7 @@ from tests.bench.pulsar_costs import two_copies, written_per_byte  # noqa: E402
 from tests.bench.pulsar_deliveries import DELIVERIES, RATE, deliver, fail_over  # noqa: E402
 from tests.bench.pulsar_limits import LARGE, LARGE_BYTES, LIMITS, print_disk, print_loopback, print_loops  # noqa: E402
 from tests.bench.pulsar_publish import BATCHED, JSON, LOADS, RANDOM, STEADY, publish  # noqa: E402
-from tests.bench.pulsar_servers import Geminga, Pulsar, apache_pulsar, each_alone  # noqa: E402
+from tests.bench.pulsar_servers import Geminga, Pulsar, add_apache_option, compared_pulsar, each_alone  # noqa: E402
 from tests.bench.pulsar_targets import ROWS, run_targets  # noqa: E402
 from tests.interop.support.certificates import Certificates  # noqa: E402
 
@@ -183,7 +183,7 @@ def arguments():
                         help="what a reader catches up with: 5120, --short: 1024, --quick: 64")
     parser.add_argument("--plot", type=Path, help="also draw the results into this SVG file")
     parser.add_argument("--data", help="directory of the servers' data; /tmp by default")
-    parser.add_argument("--apache", type=Path, help="an unpacked distribution of Apache Pulsar; downloaded by default")
+    add_apache_option(parser)
     options = parser.parse_args()
     options.rounds = options.rounds or (1 if options.quick or options.short else 3)
     options.backlog = options.backlog or (64 if options.quick else 1024 if options.short else 5120)
@@ -193,7 +193,7 @@ def arguments():
 
 
 def compare(options):
-    home = options.apache or apache_pulsar()
+    home = compared_pulsar(options)
     results, servers = {}, []
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.data) as own:
         folders = [Path(own, name) for name in ("geminga", "pulsar")]
@@ -207,7 +207,7 @@ def compare(options):
         try:
             certificates = Certificates(own)
             servers.append(Geminga(folders[0], certificates=certificates))
-            servers.append(Pulsar(folders[1], home.resolve(), certificates=certificates))
+            servers.append(Pulsar(folders[1], home, certificates=certificates))
             for server in servers:
                 warm_up(server, max(2, options.seconds * 2 // 3))
             for number in range(1, options.rounds + 1):
@@ -229,7 +229,7 @@ def compare_load(options, own):
         (own / name).mkdir()
     try:
         servers.append(Geminga(own / "geminga"))
-        servers.append(Pulsar(own / "pulsar", (options.apache or apache_pulsar()).resolve()))
+        servers.append(Pulsar(own / "pulsar", compared_pulsar(options)))
         for server in servers:
             measure(server, STEADY if load == MANY else load, options.seconds, "warm")
         for number in range(1, options.rounds + 1):

@@ -22,7 +22,7 @@ sys.path.insert(0, str(ROOT))
 
 from tests.bench.compare import wait_quiet  # noqa: E402
 from tests.bench.pulsar_publish import RANDOM, READ_S, perf  # noqa: E402
-from tests.bench.pulsar_servers import Geminga, Pulsar, apache_pulsar  # noqa: E402
+from tests.bench.pulsar_servers import Geminga, Pulsar, add_apache_option, compared_pulsar  # noqa: E402
 
 SETTINGS = {"transactionCoordinatorEnabled": "true"}
 QUIET_S = 5
@@ -79,9 +79,9 @@ def main():
     parser.add_argument("--warm-up", type=int, default=30, help="length of the loads before the first round: 30")
     parser.add_argument("--messages", type=int, default=100, help="messages in each transaction: 100")
     parser.add_argument("--data", help="directory of the servers' data; /tmp by default")
-    parser.add_argument("--apache", type=Path, help="an unpacked distribution of Apache Pulsar; downloaded by default")
+    add_apache_option(parser)
     options = parser.parse_args()
-    home = options.apache or apache_pulsar()
+    home = compared_pulsar(options)
     results, servers = {}, []
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.data) as own:
         folders = [Path(own, name) for name in ("geminga", "pulsar")]
@@ -89,7 +89,7 @@ def main():
             folder.mkdir()
         try:
             servers.append(Geminga(folders[0], SETTINGS))
-            servers.append(Pulsar(folders[1], home.resolve(), SETTINGS))
+            servers.append(Pulsar(folders[1], home, SETTINGS))
             for messages in (0, options.messages):
                 for server in servers:
                     measure(server, f"warm-{messages}", options.warm_up, messages)

@@ -4,17 +4,20 @@ starts again. `settings` are keys and values of standalone.conf.
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import time
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 from tests.bench.compare import QUIET_S, cpu_s, wait_quiet
 from tests.interop.support import registries
-from tests.interop.support.servers import free_ports, program
+from tests.interop.support.servers import free_ports, maven_command, program
 
 VERSION = "4.0.8"  # of Pulsar 4.0, the release that Geminga replaces
+NEWEST = "5.0.2"  # the release that the benchmarks compare with
 MAVEN = "https://repo.maven.apache.org/maven2/org/apache/pulsar"
 START_S = 600  # needs 20 s on an idle machine
 
@@ -29,6 +32,29 @@ def apache_pulsar():
         subprocess.run(["tar", "-xzf", name, "--strip-components=1"], cwd=folder, check=True)
         (folder / name).unlink()
     return registries.kept(f"pulsar-{VERSION}", VERSION, make)
+
+
+def newest_pulsar():
+    """Returns a folder like a distribution, with the jars of pom.xml. Only the jars of that release come from Maven
+    Central, so scripts and configuration files are those of apache_pulsar(), and newer keys have their defaults."""
+    pom = Path(__file__).with_name("pom.xml")
+
+    def make(folder):
+        registries.fetch(*maven_command(pom, folder / "lib", f"-Dpulsar.version={NEWEST}"))
+        for name in ("bin", "conf"):
+            shutil.copytree(apache_pulsar() / name, folder / name)
+    return registries.kept(f"pulsar-jars-{NEWEST}", VERSION + pom.read_text(), make)
+
+
+def add_apache_option(parser):
+    parser.add_argument("--apache", type=Path, metavar="DIRECTORY",
+                        help=f"an unpacked distribution of Apache Pulsar; by default {NEWEST} is downloaded")
+
+
+def compared_pulsar(options):
+    home = (options.apache or newest_pulsar()).resolve()
+    print(f"Apache Pulsar is {home}", flush=True)
+    return home
 
 
 class Server:

@@ -21,7 +21,7 @@ from tests.bench.pulsar_costs import DIRECTORIES, LOOPS, TOPICS, busiest_threads
 from tests.bench.pulsar_publish import (BATCHED, LARGE_SINGLE, LOADS, RANDOM, STEADY, STEADY_RATE, UNBATCHED, perf,
                                         produce, read_back)
 from tests.bench.pulsar_scattered import scattered_reads
-from tests.bench.pulsar_servers import Geminga, Pulsar, Server, apache_pulsar, each_alone
+from tests.bench.pulsar_servers import Geminga, Pulsar, Server, compared_pulsar, each_alone
 from tests.bench.with_clients import ROOT, venv_python
 from tests.interop.support.servers import program
 
@@ -87,7 +87,7 @@ class Targets:
 
     @contextlib.contextmanager
     def both_servers(self, warm_up: list[str]) -> Iterator[list[Server]]:
-        home = (self.options.apache or apache_pulsar()).resolve()
+        home = compared_pulsar(self.options)
         servers: list[Server] = []
         folders = [self.folder / name for name in ("geminga", "pulsar")]
         for folder in folders:
