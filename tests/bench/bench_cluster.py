@@ -19,7 +19,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import Counter, defaultdict
+from collections import defaultdict
 from contextlib import closing
 from pathlib import Path
 
@@ -31,7 +31,7 @@ from tests.bench.apache_cluster import ApacheCluster  # noqa: E402
 from tests.bench.compare import cpu_s, median_of  # noqa: E402
 from tests.bench.plot import curves  # noqa: E402
 from tests.bench.pulsar_cluster import Cluster  # noqa: E402
-from tests.bench.pulsar_costs import thread_times  # noqa: E402
+from tests.bench.pulsar_costs import compiler_s, threads_of  # noqa: E402
 from tests.bench.pulsar_servers import VERSION, add_apache_option, apache_pulsar, compared_pulsar  # noqa: E402
 from tests.interop.support.registries import kept  # noqa: E402
 from tests.interop.support.servers import wait_until  # noqa: E402
@@ -96,10 +96,6 @@ def spent(cluster, perf: Perf) -> dict[str, float]:
             "busy": (user + nice + system + sum(rest)) / os.sysconf("SC_CLK_TCK")}
 
 
-def threads_of(processes: list) -> Counter:
-    return Counter({name: ns / 1e9 for process in processes for name, ns in thread_times(process.pid).items()})
-
-
 def run_load(cluster, perf: Perf, flags: tuple, seconds: float) -> dict[str, float]:
     """The measurement ends when the last message has arrived. CPU times other than `cpu` are returned as cores."""
     compare.wait_quiet(QUIET_S)
@@ -111,8 +107,7 @@ def run_load(cluster, perf: Perf, flags: tuple, seconds: float) -> dict[str, flo
     last = perf.ask("drain")
     used = {key: value - before[key] for key, value in spent(cluster, perf).items()}
     used["thread"] = max((threads_of([perf.process]) - load_threads).values())
-    used["compilers"] = sum(value for name, value in (threads_of(cluster.processes) - server_threads).items()
-                            if "CompilerThre" in name)
+    used["compilers"] = compiler_s(threads_of(cluster.processes) - server_threads)
     used["others"] = max(used["busy"] - used["servers"] - used["load"], 0)
     counts = perf.ask("end")
     if not counts["sent"] == counts["stored"] == counts["received"]:

@@ -2,7 +2,7 @@
 
     ./bench pulsar [--short | --quick] [--rounds N] [--seconds N] [--plot FILE] [--data DIRECTORY] [--apache DIRECTORY]
     ./bench pulsar --targets [--only ROW,...] [--rounds N] [--seconds N] [--topics N]
-    ./bench pulsar --load {many,json} [--rounds N] [--seconds N]
+    ./bench pulsar --load {many,json,websocket} [--rounds N] [--seconds N] [--warm-up N]
 
 Both servers are one node, keep one copy and sync their journal before they acknowledge a message. The same program,
 `geminga perf`, loads them in turn. While one server is measured, Apache's Java process is stopped (SIGSTOP) if it is
@@ -15,8 +15,9 @@ machine.
 
 Payloads are distinct and random, like compressed or encrypted data, except in rows that say JSON.
 
---load measures one row: that of 10,000 topics, or that of JSON. A topic of Geminga gets its ledger with its first
-message, one of Pulsar when it is opened. The latencies of both servers leave that out.
+--load measures only the row of 10,000 topics, that of JSON, or those of WebSocket, whose client is pulsar_websocket.py.
+A topic of Geminga gets its ledger with its first message, one of Pulsar when it is opened. The latencies of `geminga
+perf` leave that out.
 
 --targets measures only the performance targets, and prints for each what is required, the aim and the result. Its exit
 status is 1 if a requirement is not met. Its rows: waiting, steady, burst, written, tail, throughput, cpu, threads,
@@ -24,6 +25,7 @@ scattered, topics.
 """
 
 import argparse
+import itertools
 import statistics
 import sys
 import tempfile
@@ -42,14 +44,16 @@ from tests.bench.pulsar_limits import LARGE, LARGE_BYTES, LIMITS, print_disk, pr
 from tests.bench.pulsar_publish import BATCHED, JSON, LOADS, RANDOM, STEADY, publish  # noqa: E402
 from tests.bench.pulsar_servers import Geminga, Pulsar, add_apache_option, compared_pulsar, each_alone  # noqa: E402
 from tests.bench.pulsar_targets import ROWS, run_targets  # noqa: E402
+from tests.bench.pulsar_websocket import WEBSOCKET, publish_websocket  # noqa: E402
 from tests.interop.support.certificates import Certificates  # noqa: E402
 
 # Creating the topics takes Apache's server longer than the load, so this one runs in the first round only.
 MANY = "1 KiB, 10,000 topics at 1/s each"
 MANY_TOPICS = ("-s", "1024", "-r", "10000", "-db", "-t", "10000", "--operation-timeout", "300s")
 OF_JSON, OVER_TLS = "1 KiB of JSON, batched, flat out", "1 KiB, batched, flat out, TLS"
-PUBLISHING = (*LOADS, OF_JSON, OVER_TLS)
-SINGLE_LOADS = {"many": MANY, "json": OF_JSON}
+PUBLISHING = (*LOADS, OF_JSON, OVER_TLS, *WEBSOCKET)
+SINGLE_LOADS = {"many": [MANY], "json": [OF_JSON], "websocket": list(WEBSOCKET)}
+WARM_COMPILER_SHARE = 0.1  # of the CPU time of the other threads
 MANY_MIN_S = 6  # gives a warm-up of 2 s, which covers the first message of each topic
 PUBLISHING_COLUMNS = {"rate": "{:,.0f}", "cpu": "{:.2f}", "p99": "{:.1f}", "read": "{:,.0f}", "read_cpu": "{:.2f}"}
 HEAD = ("| load (random payloads unless JSON) | messages/s, ours : Pulsar | server CPU s per million messages "
@@ -68,6 +72,8 @@ def measure(server, load, seconds, topic):
         return LIMITS[load](server, seconds, topic)
     if load in DELIVERIES:
         return deliver(server, load, seconds, topic)
+    if load in WEBSOCKET:
+        return publish_websocket(server, topic, seconds, WEBSOCKET[load])
     if load == OF_JSON:
         return publish(server, topic, seconds, *JSON, *LOADS[BATCHED])
     if load == OVER_TLS:
@@ -79,7 +85,7 @@ def measure(server, load, seconds, topic):
 
 def run_round(servers, number, seconds, results, only=None):
     """Measures every load on each server, and begins with another server in each round."""
-    loads = [only] if only else [*PUBLISHING, *([MANY] if number == 1 else []), *DELIVERIES, *LIMITS]
+    loads = only or [*PUBLISHING, *([MANY] if number == 1 else []), *DELIVERIES, *LIMITS]
     for at, load in enumerate(loads):
         for server in each_alone(servers, is_reversed=number % 2 == 0):
             row = measure(server, load, seconds, f"bench-{number}-{at}")
@@ -103,9 +109,17 @@ def run_outages(servers, seconds, results):
         print(f"kill -9 and start, {server.name}: {results['outage', server.name][0]['outage']:.1f} s", flush=True)
 
 
-def warm_up(server, seconds):
-    for at, load in enumerate(PUBLISHING):
-        measure(server, load, seconds, f"warm-{at}")
+def warm_up(server, loads, seconds, longest_s):
+    """Repeats a load that reports the time of the JVM's compilers until they are nearly idle."""
+    for at, load in enumerate(loads):
+        until = time.monotonic() + longest_s
+        for attempt in itertools.count():
+            row = measure(server, STEADY if load == MANY else load, seconds, f"warm-{at}-{attempt}")
+            if row.get("compilers", 0) <= WARM_COMPILER_SHARE * row["cpu"]:
+                break
+            if time.monotonic() > until:
+                print(f"{load}: {server.name} still compiles after the warm-up, which counts against it", flush=True)
+                break
 
 
 def pair(results, load, key, form, other="Pulsar"):
@@ -173,12 +187,13 @@ def arguments():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--targets", action="store_true", help="measure the performance targets")
     parser.add_argument("--only", default=",".join(ROWS), metavar="ROW,...", help="rows of --targets; all by default")
-    parser.add_argument("--load", choices=SINGLE_LOADS, help="measure only this row")
+    parser.add_argument("--load", choices=SINGLE_LOADS, help="measure only these rows")
     parser.add_argument("--topics", type=int, default=1_000_000, help="of the row `topics`: 1,000,000")
     parser.add_argument("--short", action="store_true", help="one round of 10 seconds for each load")
     parser.add_argument("--quick", action="store_true", help="one round of 3 seconds for each load")
     parser.add_argument("--rounds", type=int, help="3; --short, --quick: 1")
     parser.add_argument("--seconds", type=int, help="length of each load: 10, --targets: 5, --quick: 3")
+    parser.add_argument("--warm-up", type=int, default=40, help="longest warm-up of a WebSocket load, in seconds: 40")
     parser.add_argument("--backlog", type=int, metavar="MIB",
                         help="what a reader catches up with: 5120, --short: 1024, --quick: 64")
     parser.add_argument("--plot", type=Path, help="also draw the results into this SVG file")
@@ -209,7 +224,7 @@ def compare(options):
             servers.append(Geminga(folders[0], certificates=certificates))
             servers.append(Pulsar(folders[1], home, certificates=certificates))
             for server in servers:
-                warm_up(server, max(2, options.seconds * 2 // 3))
+                warm_up(server, PUBLISHING, max(2, options.seconds * 2 // 3), options.warm_up)
             for number in range(1, options.rounds + 1):
                 run_round(servers, number, options.seconds, results)
             run_catch_up(servers, options.seconds, options.backlog, results)
@@ -224,21 +239,21 @@ def compare(options):
 
 
 def compare_load(options, own):
-    load, results, servers = SINGLE_LOADS[options.load], {}, []
+    loads, results, servers = SINGLE_LOADS[options.load], {}, []
     for name in ("geminga", "pulsar"):
         (own / name).mkdir()
     try:
         servers.append(Geminga(own / "geminga"))
         servers.append(Pulsar(own / "pulsar", compared_pulsar(options)))
         for server in servers:
-            measure(server, STEADY if load == MANY else load, options.seconds, "warm")
+            warm_up(server, loads, options.seconds, options.warm_up)
         for number in range(1, options.rounds + 1):
-            run_round(servers, number, options.seconds, results, load)
+            run_round(servers, number, options.seconds, results, loads)
     finally:
         for server in servers:
             server.end()
     print(f"\n{HEAD}")
-    print_rows(results, (load,), PUBLISHING_COLUMNS)
+    print_rows(results, loads, PUBLISHING_COLUMNS)
 
 
 def main():

@@ -4,6 +4,7 @@ evenly the threads of a server share its work.
 
 import os
 import shutil
+from collections import Counter
 from pathlib import Path
 
 from tests.bench.compare import cpu_s, written_bytes
@@ -45,6 +46,16 @@ def thread_times(pid: int) -> dict[str, int]:
         except (FileNotFoundError, ProcessLookupError):
             continue  # it has ended
     return times
+
+
+def threads_of(processes: list) -> Counter:
+    """Returns the seconds that each thread of these processes has run."""
+    return Counter({name: ns / 1e9 for process in processes for name, ns in thread_times(process.pid).items()})
+
+
+def compiler_s(threads: Counter) -> float:
+    """Returns the seconds of a JVM's compiler threads. Linux cuts their names after 15 characters."""
+    return sum(seconds for name, seconds in threads.items() if "CompilerThre" in name)
 
 
 def busiest_threads(folder: Path, seconds: int, *flags: object) -> dict[str, tuple[float, str]]:
