@@ -66,7 +66,7 @@ uint32_t rt_crc32c_portable(uint32_t crc, struct rt_bytes bytes) {
 // The instruction has a latency of three cycles, but one can start in each cycle. Long inputs are
 // therefore processed as three independent lanes; lane_shift advances a lane's CRC over the
 // LANE_SIZE bytes of the next lane.
-enum { LANE_SIZE = 256 };
+enum { LANE_SIZE = 256, CACHE_LINE = 64 };
 static_assert(LANE_SIZE % 8 == 0, "lanes are read by words");
 
 static const uint32_t lane_shift[4][256] = {
@@ -80,7 +80,7 @@ static const uint32_t lane_shift[4][256] = {
                0x88e56f72),
 };
 
-static uint64_t shift_lane(uint64_t crc) {
+static inline uint64_t shift_lane(uint64_t crc) {
     return lane_shift[0][crc & 0xff] ^ lane_shift[1][crc >> 8 & 0xff] ^
            lane_shift[2][crc >> 16 & 0xff] ^ lane_shift[3][crc >> 24 & 0xff];
 }
@@ -114,7 +114,10 @@ static inline uint64_t add_byte(uint64_t crc, uint8_t byte) {
 
 CRC_TARGET static uint64_t add_lanes(uint64_t crc, const uint8_t *at) {
     uint64_t second = 0, third = 0;
+#    pragma GCC unroll 32
     for (size_t i = 0; i < LANE_SIZE; i += 8) {
+        // Asks for each cache line of the lanes that lie RT_CRC32C_AHEAD bytes on.
+        if (3 * i % CACHE_LINE < 3 * 8) __builtin_prefetch(at + RT_CRC32C_AHEAD + 3 * i);
         crc = add_word(crc, load_le64(at + i));
         second = add_word(second, load_le64(at + LANE_SIZE + i));
         third = add_word(third, load_le64(at + 2 * LANE_SIZE + i));
