@@ -21,4 +21,8 @@ void *rt_huge_map(size_t size);
 void rt_huge_unmap(void *memory, size_t size);
 size_t rt_huge_mapped_bytes(void);
 
+// Like rt_alloc, for blocks of a few hundred KiB that come and go all the time. They share huge
+// pages, which the allocator reuses. A direct read then has far fewer pages to pin.
+void *rt_huge_alloc(size_t size);
+
 #endif

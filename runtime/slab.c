@@ -12,8 +12,11 @@
 #include "runtime/loop_internal.h"
 #include "runtime/mem.h"
 #include "runtime/poison.h"
+#include "runtime/span_slab.h"
 
-enum { CLASS_COUNT = 5, RT_SLAB_LARGE = CLASS_COUNT, RT_SLAB_HUGE, OWNER_BYTES = 1 };
+enum { CLASS_COUNT = 5, OWNER_BYTES = 1 };
+// Classes that no pool keeps. So the mark of a verified slab never passes to other contents.
+enum { RT_SLAB_LARGE = CLASS_COUNT, RT_SLAB_HUGE, RT_SLAB_SPAN, RT_SLAB_VERIFIED };
 
 static const size_t class_sizes[CLASS_COUNT] = {RT_SLAB_1K, RT_SLAB_4K, RT_SLAB_16K, RT_SLAB_64K,
                                                 RT_SLAB_256K};
@@ -154,16 +157,21 @@ static struct rt_slab *slab_begin(struct rt_slab *slab, struct rt_budget *budget
     return slab;
 }
 
+static struct rt_slab *slab_init(struct rt_slab *slab, struct rt_slab_pool *pool,
+                                 unsigned class_index, size_t capacity) {
+    slab->class_index = class_index;
+    slab->capacity = capacity;
+    slab->pool = pool;
+    return slab;
+}
+
 static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index, size_t size,
                                 struct rt_budget *budget) {
     struct rt_slab *slab = pool_take(pool, class_index);
     if (!slab) {
         if (size > SIZE_MAX - sizeof(*slab)) rt_panic("slab of %zu bytes asked for", size);
         size_t capacity = class_index == RT_SLAB_LARGE ? size : class_sizes[class_index];
-        slab = rt_alloc(sizeof(*slab) + capacity);
-        slab->class_index = class_index;
-        slab->capacity = capacity;
-        slab->pool = pool;
+        slab = slab_init(rt_alloc(sizeof(*slab) + capacity), pool, class_index, capacity);
     }
     return slab_begin(slab, budget);
 }
@@ -171,10 +179,22 @@ static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index,
 struct rt_slab *rt_slab_get_huge(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {
     struct rt_slab *slab = size < SIZE_MAX / 2 ? rt_huge_map(sizeof(*slab) + size) : NULL;
     if (!slab) return rt_slab_get(pool, size, budget);
-    slab->class_index = RT_SLAB_HUGE;
-    slab->capacity = size;
-    slab->pool = pool;
-    return slab_begin(slab, budget);
+    return slab_begin(slab_init(slab, pool, RT_SLAB_HUGE, size), budget);
+}
+
+struct rt_slab *rt_slab_get_span(struct rt_slab_pool *pool, size_t size) {
+    assert(size < SIZE_MAX / 2);
+    struct rt_slab *slab = rt_huge_alloc(sizeof(*slab) + size);
+    return slab_begin(slab_init(slab, pool, RT_SLAB_SPAN, size), NULL);
+}
+
+void rt_slab_mark_verified(struct rt_slab *slab) {
+    assert(slab->class_index == RT_SLAB_SPAN);
+    slab->class_index = RT_SLAB_VERIFIED;
+}
+
+bool rt_slice_is_verified(struct rt_slice slice) {
+    return slice.slab && slice.slab->class_index == RT_SLAB_VERIFIED;
 }
 
 struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {

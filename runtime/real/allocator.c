@@ -1,21 +1,24 @@
 // jemalloc's statistics, and its settings that can only be made at run time. cli/memory.c has the
-// others. Also the blocks with huge pages (huge_memory.h), which bypass jemalloc.
+// others. Also the blocks with huge pages (huge_memory.h).
 #include "runtime/real/allocator.h"
 
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "runtime/backend.h"
 #include "runtime/huge_memory.h"
+#include "runtime/mem.h"
 #include "runtime/real/real.h"
 
 // jemalloc's; NULL with another allocator.
 extern int mallctl(const char *name, void *old_value, size_t *old_size, void *new_value,
                    size_t new_size) __attribute__((weak));
+extern void *mallocx(size_t size, int flags) __attribute__((weak));
 
 void real_arena_separate(void) {
     unsigned shared = 0, arena = 0;
@@ -72,11 +75,16 @@ static bool is_simulated(void) {
     return heap != NULL;
 }
 
-void *rt_huge_map(size_t size) {
+static bool may_advise(void) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    if (is_simulated() || size < RT_HUGE_PAGE || size > huge_bytes_max) return NULL;
+    if (is_simulated()) return false;
     pthread_once(&once, huge_mode_read);
-    if (!huge_needs_advice || atomic_load(&huge_bytes) > huge_bytes_max - size) return NULL;
+    return huge_needs_advice;
+}
+
+void *rt_huge_map(size_t size) {
+    if (size < RT_HUGE_PAGE || size > huge_bytes_max) return NULL;
+    if (!may_advise() || atomic_load(&huge_bytes) > huge_bytes_max - size) return NULL;
     size = pages_size(size);
     char *base =
         mmap(NULL, size + RT_HUGE_PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -96,4 +104,31 @@ void rt_huge_unmap(void *memory, size_t size) {
 
 size_t rt_huge_mapped_bytes(void) {
     return atomic_load(&huge_bytes);
+}
+
+// An arena of their own keeps the huge pages from the rest of the heap, which they would bloat.
+static unsigned huge_arena;  // 0: there is none
+
+static void huge_arena_create(void) {
+    size_t size = sizeof(huge_arena);
+    if (!mallctl || mallctl("arenas.create", &huge_arena, &size, NULL, 0)) return;
+    // Giving back a free block splits its huge page, so that waits longer than in other arenas.
+    ssize_t decay_ms = 30000;
+    char name[64];
+    snprintf(name, sizeof(name), "arena.%u.dirty_decay_ms", huge_arena);
+    mallctl(name, NULL, NULL, &decay_ms, sizeof(decay_ms));
+}
+
+void *rt_huge_alloc(size_t size) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    if (!may_advise()) return rt_alloc(size);
+    pthread_once(&once, huge_arena_create);
+    // The flags are jemalloc's MALLOCX_ARENA(huge_arena).
+    char *memory = huge_arena ? mallocx(size, (int)(huge_arena + 1) << 20) : NULL;
+    if (!memory) return rt_alloc(size);
+    // The advice must cover whole huge pages. After an error the block has small pages.
+    size_t before = (uintptr_t)memory % RT_HUGE_PAGE;
+    size_t behind = -(uintptr_t)(memory + size) % RT_HUGE_PAGE;
+    madvise(memory - before, before + size + behind, MADV_HUGEPAGE);
+    return memory;
 }
