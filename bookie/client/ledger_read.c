@@ -8,6 +8,7 @@
 #include "bookie/client/slow.h"
 #include "bookie/client/zones.h"
 #include "runtime/log.h"
+#include "runtime/span_slab.h"
 
 enum { READ_ENTRIES_MAX = 4096, READ_AHEAD = 16, BATCH_BYTES_MAX = 5 << 20, REFRESH_MS = 5000 };
 enum { AVOIDANCE_TTL_S = 30 };  // then an avoided replica in this zone is asked first again
@@ -38,9 +39,14 @@ static void range_begin(struct ledger_read *range);
 
 // VERIFICATION
 
+// A bookie in this process may have verified a CRC32C digest already, in the same memory
+// (bookie/server/store/loads.h).
 rt_err ledger_entry_verify(struct ledger *ledger, struct rt_bytes bookie, struct rt_slice body,
                            int64_t entry, struct proto_entry *out) {
-    rt_err err = proto_entry_open(&ledger->keys, rt_slice_bytes(body), ledger->id, entry, out);
+    const struct rt_bytes bytes = rt_slice_bytes(body);
+    rt_err err = ledger->keys.digest == PROTO_DIGEST_CRC32C && rt_slice_is_verified(body)
+                     ? proto_entry_decode(PROTO_DIGEST_CRC32C, bytes, ledger->id, entry, out)
+                     : proto_entry_open(&ledger->keys, bytes, ledger->id, entry, out);
     if (!err) return RT_OK;
     rt_log_warn("ledger", "damaged entry read ledger=%lld entry=%lld bookie=%.*s",
                 (long long)ledger->id, (long long)entry, (int)bookie.size,

@@ -152,9 +152,9 @@ uint32_t proto_entry_crc32c(struct rt_bytes head, size_t payload_size) {
     return rt_crc32c_join(ids_crc ^ rt_crc32c(0, head), rt_read_be32(&r), payload_size);
 }
 
-rt_err proto_entry_open(const struct proto_ledger_keys *keys, struct rt_bytes body, int64_t ledger,
-                        int64_t entry, struct proto_entry *out) {
-    size_t head_size = PROTO_ENTRY_HEAD + proto_digest_size(keys->digest);
+rt_err proto_entry_decode(enum proto_digest digest, struct rt_bytes body, int64_t ledger,
+                          int64_t entry, struct proto_entry *out) {
+    size_t head_size = PROTO_ENTRY_HEAD + proto_digest_size(digest);
     if (body.size < head_size) return RT_ECORRUPT;
     struct rt_reader r = rt_reader_over(body);
     out->ledger = (int64_t)rt_read_be64(&r);
@@ -162,10 +162,16 @@ rt_err proto_entry_open(const struct proto_ledger_keys *keys, struct rt_bytes bo
     out->lac = (int64_t)rt_read_be64(&r);
     out->length = (int64_t)rt_read_be64(&r);
     out->payload = RT_BYTES(body.data + head_size, body.size - head_size);
-    struct digest_input input = {RT_BYTES(body.data, PROTO_ENTRY_HEAD), &out->payload, 1};
-    if (!digest_fits(keys, &input, body.data + PROTO_ENTRY_HEAD)) return RT_ECORRUPT;
     if (out->ledger != ledger) return RT_ECORRUPT;
     return entry == -1 || out->entry == entry ? RT_OK : RT_ECORRUPT;
+}
+
+rt_err proto_entry_open(const struct proto_ledger_keys *keys, struct rt_bytes body, int64_t ledger,
+                        int64_t entry, struct proto_entry *out) {
+    rt_err err = proto_entry_decode(keys->digest, body, ledger, entry, out);
+    if (err) return err;
+    struct digest_input input = {RT_BYTES(body.data, PROTO_ENTRY_HEAD), &out->payload, 1};
+    return digest_fits(keys, &input, body.data + PROTO_ENTRY_HEAD) ? RT_OK : RT_ECORRUPT;
 }
 
 rt_err proto_entry_ids_read(struct rt_bytes body, struct proto_entry_ids *ids) {

@@ -58,6 +58,9 @@ uint32_t proto_entry_crc32c(struct rt_bytes head, size_t payload_size);
 // or belongs to another ledger or id; `entry` -1 accepts any id.
 rt_err proto_entry_open(const struct proto_ledger_keys *keys, struct rt_bytes body, int64_t ledger,
                         int64_t entry, struct proto_entry *out);
+// As proto_entry_open(), for an entry whose digest has been verified already.
+rt_err proto_entry_decode(enum proto_digest digest, struct rt_bytes body, int64_t ledger,
+                          int64_t entry, struct proto_entry *out);
 // The fields of an entry that bookies read; they do not know the keys. Decoding fails with
 // RT_EPROTO if the entry is shorter than ids and LAC, or an id is negative.
 struct proto_entry_ids {

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/codec.h"
 #include "runtime/digest/crc32c.h"
 
@@ -223,6 +224,29 @@ rt_err bookie_extent_open(struct rt_bytes stored, void *memory, struct bookie_ex
         extent->plain = RT_BYTES(memory, head->plain_size);
     }
     return tables_are_sound(extent) ? RT_OK : RT_ECORRUPT;
+}
+
+// The checksum of an entry follows from its verified digest, and that of the extent from those of
+// its entries.
+bool bookie_extent_open_with_digests(struct rt_bytes stored, struct bookie_extent *extent) {
+    static const struct proto_ledger_keys keys = {.digest = PROTO_DIGEST_CRC32C};
+    struct bookie_extent_head *head = &extent->head;
+    if (bookie_extent_head_decode(stored, head) || head->is_compressed ||
+        stored.size != BOOKIE_EXTENT_HEADER + (size_t)head->stored_size)
+        return false;
+    extent->plain = rt_bytes_skip(stored, BOOKIE_EXTENT_HEADER);
+    if (!tables_are_sound(extent)) return false;
+    size_t front_size = bookie_extent_size(head->count, 0, head->has_gaps);
+    uint32_t crc = rt_crc32c(0, RT_BYTES(stored.data + CRC_FROM, front_size - CRC_FROM));
+    for (size_t i = 0; i < head->count; i++) {
+        const struct rt_bytes body = bookie_extent_body(extent, i);
+        struct proto_entry entry;
+        if (proto_entry_open(&keys, body, head->ledger, bookie_extent_entry(extent, i), &entry))
+            return false;
+        const struct rt_bytes entry_head = RT_BYTES(body.data, PROTO_ENTRY_CRC32C_HEAD);
+        crc = rt_crc32c_join(crc, proto_entry_crc32c(entry_head, entry.payload.size), body.size);
+    }
+    return crc == be32_at(stored.data + 4);
 }
 
 int64_t bookie_extent_entry(const struct bookie_extent *extent, size_t index) {

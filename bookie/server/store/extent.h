@@ -79,6 +79,9 @@ struct bookie_extent {
 // uncompressed into `memory`, which must have head.plain_size bytes. The extent borrows `memory`,
 // or `stored` if it is not compressed. RT_ECORRUPT.
 rt_err bookie_extent_open(struct rt_bytes stored, void *memory, struct bookie_extent *extent);
+// Like bookie_extent_open, and the same pass verifies the CRC32C digest of each entry. Returns
+// false if anything is wrong, the entries have another kind of digest, or the extent is compressed.
+bool bookie_extent_open_with_digests(struct rt_bytes stored, struct bookie_extent *extent);
 
 int64_t bookie_extent_entry(const struct bookie_extent *extent, size_t index);
 struct rt_bytes bookie_extent_body(const struct bookie_extent *extent, size_t index);

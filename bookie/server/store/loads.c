@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "bookie/server/store/compaction.h"
-#include "runtime/exact_slab.h"
 #include "runtime/mem.h"
+#include "runtime/span_slab.h"
 
 // More would not keep the workers busier. They would only take new memory instead of that of loads
 // that have just ended, and make flushes wait longer for a worker.
@@ -22,6 +22,8 @@ enum { BULK_BYTES = 256 << 10 };
 // A smaller span costs more than a copy from the page cache. Larger ones would keep too much memory
 // for one entry, and leave too few reads for a disk that works on several at once.
 enum { SPAN_BYTES_MIN = 32 << 10, SPAN_BYTES_MAX = 512 << 10 };
+// Smaller entries are mostly copied for their readers, who then have to verify the digests anyway.
+enum { DIGESTED_ENTRY_BYTES = 4096 };
 
 // With this many trips under way the disk is busy. Further spans of a ledger then share a trip,
 // which saves wake-ups.
@@ -101,6 +103,13 @@ static void load_read_now(struct bookie_load *load) {
         rt_buf_clear(&load->single_body);
 }
 
+static bool span_has_large_entries(const struct bookie_load *first) {
+    size_t count = 0;
+    for (const struct bookie_load *at = first; at != first->span->last->chained; at = at->chained)
+        count += at->location.count;
+    return first->span->size / count >= DIGESTED_ENTRY_BYTES;
+}
+
 // Returns whether it has read and verified all extents.
 static bool span_read_now(struct bookie_load *first) {
     struct bookie_span *span = first->span;
@@ -115,16 +124,19 @@ static bool span_read_now(struct bookie_load *first) {
     }
     size_t got = 0;
     if (rt_file_read_now(span->handle, span->offset, span->memory, span->size, &got)) return false;
+    bool digests_fit = span_has_large_entries(first);
     for (struct bookie_load *load = first; load != span->last->chained; load = load->chained) {
         const struct bookie_location *at = &load->location;
         size_t start = at->offset - span->offset, end = end_of(at) - span->offset;
         struct rt_bytes stored = RT_BYTES(span->memory + start, end - start);
         struct bookie_extent_head head;
         // The header comes first, because its sizes decide how much is written to the memory.
-        if (end > got || bookie_extent_head_decode(stored, &head) || !head_is(&head, at) ||
-            bookie_extent_open(stored, load->memory, &load->extent))
+        if (end > got || bookie_extent_head_decode(stored, &head) || !head_is(&head, at))
             return false;
+        digests_fit = digests_fit && bookie_extent_open_with_digests(stored, &load->extent);
+        if (!digests_fit && bookie_extent_open(stored, load->memory, &load->extent)) return false;
     }
+    if (digests_fit) rt_slab_mark_verified(span->slab);
     return true;
 }
 
@@ -314,7 +326,7 @@ static struct bookie_span *span_new(const struct bookie_load *first, struct book
     const size_t page = RT_FILE_ALIGN;
     span->offset = first->location.offset / page * page;
     span->size = (end_of(&last->location) - span->offset + page - 1) / page * page;
-    span->slab = rt_slab_get_exact(rt_loop_slabs(store->loop), span->size + page);
+    span->slab = rt_slab_get_span(rt_loop_slabs(store->loop), span->size + page);
     rt_slab_recharge(span->slab, NULL, &store->read_budget);
     span->memory = span->slab->data + -(uintptr_t)span->slab->data % page;
     span->last = last;

@@ -3,6 +3,9 @@
 // A SPAN is a row of extents that are neighbours in a file. One read takes it past the page cache
 // into one slab, from which the entries go to their readers by reference. Only large batch reads
 // form spans: the others gain more from the kernel's read-ahead.
+//
+// The pass that verifies the extents of a span also verifies the CRC32C digests of large entries.
+// If all fit, the slab is marked, and a client in this process need not read the entries again.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_LOADS_H
 #define GEMINGA_BOOKIE_SERVER_STORE_LOADS_H
 

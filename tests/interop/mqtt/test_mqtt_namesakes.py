@@ -7,27 +7,12 @@ import unittest
 from kazoo.client import KazooClient
 
 from tests.interop.mqtt.test_mqtt_acls import LASTING, topics_of
+from tests.interop.support.damage import crc32c
 from tests.interop.support.mosquitto_files import WITH_USERS, password_login
 from tests.interop.support.mqtt_admin import Operator, login
 from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
 from tests.interop.support.mqtt_wire import Client, Refused, Will
 from tests.interop.support.servers import wait_until
-
-
-def crc_step(byte):
-    for _ in range(8):
-        byte = byte >> 1 ^ (0x82F63B78 if byte & 1 else 0)
-    return byte
-
-
-CRC_STEPS = [crc_step(byte) for byte in range(256)]
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = crc >> 8 ^ CRC_STEPS[(crc ^ byte) & 0xFF]
-    return crc ^ 0xFFFFFFFF
 
 
 def neighbours_of(key, count):

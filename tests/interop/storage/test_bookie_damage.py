@@ -208,6 +208,35 @@ class DamageTest(unittest.TestCase):
         if how in ("flip", "zero-block"):
             self.assertLessEqual(len(lost), 12, f"{what}: intact messages were given up")
 
+    def test_a_backlog_read_refuses_an_entry_that_was_damaged_before_its_extent_was_written(self):
+        """The extent's checksum is right, so only the entry's digest shows the damage."""
+        server = Standalone(BOOKIE_KEYS)
+        self.addCleanup(end, server)
+        payloads, harmed = [random.Random(seed).randbytes(15_000) for seed in range(64)], 50
+        server.start()
+        with connected(server) as client:
+            client.subscribe("backlog", "s").close()
+            producer = client.create_producer("backlog")
+            ledger, = {producer.send(payload).ledger_id() for payload in payloads}
+        server.end(signal.SIGTERM)
+        path, = (path for path in Path(server.folder.name, "data/bookie").glob(FILES["ledgers"])
+                 if payloads[harmed] in path.read_bytes())
+        data = bytearray(path.read_bytes())
+        position = data.index(payloads[harmed])
+        data[position] ^= 1
+        at = data.rindex(b"GmEx", 0, position)  # bookie/server/store/extent.h has the layout
+        size = 56 + int.from_bytes(data[at + 52:at + 56])
+        data[at + 4:at + 8] = damage.crc32c(data[at + 8:at + size]).to_bytes(4)
+        path.write_bytes(data)
+        server.start()
+        with connected(server) as client:
+            reader = client.create_reader("backlog", pulsar.MessageId.earliest)
+            for payload in payloads[:harmed]:
+                self.assertEqual(reader.read_next(30_000).data(), payload)
+            wait_until("the damage is found", lambda: f"damaged entry read ledger={ledger} entry={harmed} "
+                       in Path(server.folder.name, "log").read_text())
+            self.assertRaises(pulsar.Timeout, reader.read_next, 500)
+
     def test_a_standalone_that_rebuilds_its_index_reports_what_it_cannot_know(self):
         server = Standalone(BOOKIE_KEYS)
         self.addCleanup(end, server)

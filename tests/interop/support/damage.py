@@ -10,6 +10,22 @@ from pathlib import Path
 BLOCK = 4096
 
 
+def crc_step(byte):
+    for _ in range(8):
+        byte = byte >> 1 ^ (0x82F63B78 if byte & 1 else 0)
+    return byte
+
+
+CRC_STEPS = [crc_step(byte) for byte in range(256)]
+
+
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc = crc >> 8 ^ CRC_STEPS[(crc ^ byte) & 0xFF]
+    return crc ^ 0xFFFFFFFF
+
+
 def written_position(path: Path, rng: random.Random) -> int:
     """A position in a block that holds data. Damage in reserved space, which is all zeroes, would show nothing."""
     with path.open("rb") as file:

@@ -6,6 +6,7 @@
 #include "bookie/server/store/extent.h"
 #include "bookie/server/store/index.h"
 #include "bookie/server/store/ledger_file.h"
+#include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/mem.h"
 #include "runtime/random.h"
@@ -161,6 +162,46 @@ Test(bookie_store_extent, every_flipped_bit_and_truncation_is_detected) {
         }
         cr_assert_eq(sample_open(sample, stored), RT_OK);
         sample_free(sample);
+    }
+}
+
+static void checksum_renew(struct rt_buf *stored) {
+    struct rt_writer w = rt_writer_over(stored->data + 4, 4);
+    rt_write_be32(&w, rt_crc32c(0, rt_bytes_skip(rt_buf_bytes(stored), 8)));
+}
+
+Test(bookie_store_extent, one_pass_finds_each_flipped_bit_by_the_checksum_or_by_a_digest) {
+    enum { COUNT = 3, PAYLOAD = 50, BODY = PROTO_ENTRY_CRC32C_HEAD + PAYLOAD };
+    const struct proto_ledger_keys keys = {.digest = PROTO_DIGEST_CRC32C};
+    for (int64_t step = 1; step <= 2; step++) {
+        uint8_t bodies[COUNT][BODY];
+        struct bookie_extent_item items[COUNT];
+        for (int i = 0; i < COUNT; i++) {
+            const struct proto_entry entry = {.ledger = 7, .entry = i * step};
+            memset(bodies[i], i, BODY);
+            proto_entry_head(&keys, &entry, &RT_BYTES(bodies[i] + BODY - PAYLOAD, PAYLOAD), 1,
+                             bodies[i]);
+            items[i] = (struct bookie_extent_item){entry.entry, RT_BYTES(bodies[i], BODY)};
+        }
+        struct rt_buf scratch = {0}, stored = {0};
+        struct bookie_extent extent;
+        bookie_extent_encode(7, 9, items, COUNT, false, &scratch, &stored);
+        const struct rt_bytes bytes = rt_buf_bytes(&stored);
+        for (size_t bit = 0; bit < bytes.size * 8; bit++) {
+            stored.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+            cr_assert_not(bookie_extent_open_with_digests(bytes, &extent), "bit %zu", bit);
+            if (bit / 8 >= bytes.size - sizeof(bodies)) {
+                checksum_renew(&stored);
+                cr_assert_eq(bookie_extent_open(bytes, NULL, &extent), RT_OK);
+                cr_assert_not(bookie_extent_open_with_digests(bytes, &extent), "bit %zu", bit);
+            }
+            stored.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+            checksum_renew(&stored);
+        }
+        cr_assert(bookie_extent_open_with_digests(bytes, &extent));
+        cr_assert(rt_bytes_equal(bookie_extent_body(&extent, 1), items[1].body));
+        rt_buf_fini(&scratch);
+        rt_buf_fini(&stored);
     }
 }
 

@@ -4,8 +4,10 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/sim/sim.h"
 #include "runtime/slab.h"
+#include "runtime/span_slab.h"
 #include "tests/unit/bookie_store/cases.h"
 #include "tests/unit/bookie_store/direct_puts.h"
 
@@ -140,6 +142,43 @@ SIM_CASE(bookie_store_spans, each_extent_is_loaded_once_while_readers_hold_the_w
     uint64_t reads = fixture_stats(fixture).disk_reads;
     fixture_run(fixture, drop_piece);
     cr_assert_leq(reads, ENTRIES / PER_EXTENT * 9 / 8, "%llu reads", (unsigned long long)reads);
+}
+
+enum { WRONG_ENTRY = 41 };
+
+// Puts entries with CRC32C digests. One was changed after its digest was made.
+static void digested_put_piece(struct fixture *fixture) {
+    const struct proto_ledger_keys keys = {.digest = PROTO_DIGEST_CRC32C};
+    static uint8_t body[BODY];
+    const struct rt_bytes payload = rt_bytes_skip(RT_BYTES(body, BODY), PROTO_ENTRY_CRC32C_HEAD);
+    for (int64_t entry = 0; entry <= AHEAD; entry++) {
+        proto_entry_head(&keys, &(struct proto_entry){.ledger = LEDGER, .entry = entry}, &payload,
+                         1, body);
+        if (entry == WRONG_ENTRY) body[BODY - 1]++;
+        cr_assert_eq(
+            bookie_store_put(fixture->store, fixture->ledger, entry, -1, &RT_BYTES(body, BODY), 1),
+            RT_OK);
+    }
+    fixture_done(fixture, RT_OK);
+}
+
+BOTH_CASE(bookie_store_spans, only_a_span_whose_digests_all_fit_is_marked_as_verified) {
+    store_open(fixture, BODY, false);
+    struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
+    fixture_run(fixture, digested_put_piece);
+    fixture_release(fixture, ledger);
+    fixture_reopen(fixture);
+    for (int64_t entry = 0; entry <= AHEAD; entry++) {
+        cr_assert_eq(fixture_read(fixture, LEDGER, entry, 0), RT_OK);
+        ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
+        fixture->entry = entry;
+        fixture_run(fixture, hold_piece);
+        fixture_release(fixture, ledger);
+        cr_assert_eq(fixture->err, RT_OK);
+    }
+    cr_assert(rt_slice_is_verified(held[0]));
+    cr_assert_not(rt_slice_is_verified(held[WRONG_ENTRY]));
+    fixture_run(fixture, drop_piece);
 }
 
 // An extent that stays in the cache keeps the memory of its whole span.
