@@ -95,8 +95,9 @@ def print_row(report, row, results):
     line("p99 at that rate, ms", "p99", theirs)
     line("CPU s per million", "cpu", theirs, "{:.2f}", most=0.5)
     line("  with the kernel's threads", "whole_cpu", theirs, "{:.2f}")
-    line("read back: messages/s", "read_rate", theirs)
-    line("read back: CPU s per million", "read_cpu", theirs, "{:.2f}")
+    is_default = row == "default"
+    line("read back: messages/s", "read_rate", theirs, least=1 if is_default else None)
+    line("read back: CPU s per million", "read_cpu", theirs, "{:.2f}", most=1.5 if is_default else None)
     line("most memory, MiB", "memory", theirs, most=0.2)
 
 
