@@ -16,6 +16,9 @@ struct run {
     struct rt_arena arena;
     json_t *chosen;  // rows of the admin API
     json_t *counts;  // of the chosen rows, by their ids and by their topics
+    size_t reported;   // the first chosen rows, whose results are printed
+    bool may_overlap;  // the remaining requests for the present namespace
+    bool has_failed;
 };
 
 static void line_print(FILE *out, const char *text) {
@@ -138,28 +141,21 @@ static const char *query_of(struct run *self, const char *topic) {
                           users_encode(&self->arena, as));
 }
 
-static bool row_restore_or_purge(struct run *self, const json_t *row) {
+// Returns why no request is sent for the row, or NULL.
+static const char *obstacle_of(struct run *self, const json_t *row) {
+    if (!route_of(self, rt_json_text_of(row, "topic"))) return "its name is invalid";
+    if (self->request->purges || count_of(self, row, "topic") == 1) return NULL;
+    return rt_arena_print(&self->arena,
+                          "the name was deleted several times. For that of %s, add --id %s",
+                          time_text(self, row, "deletedMs"), rt_json_text_of(row, "id"));
+}
+
+// `why` is NULL after a success. `answer` may be NULL.
+static void result_print(struct run *self, const json_t *row, const char *why,
+                         const json_t *answer) {
     const struct deleted_request *request = self->request;
-    struct admin_session *session = self->session;
     struct rt_arena *arena = &self->arena;
-    const char *topic = rt_json_text_of(row, "topic"), *route = route_of(self, topic);
-    const char *why = route ? NULL : "its name is invalid";
-    json_t *answer = NULL;
-    if (!request->purges && count_of(self, row, "topic") > 1)
-        why =
-            rt_arena_print(arena, "the name was deleted several times. For that of %s, add --id %s",
-                           time_text(self, row, "deletedMs"), rt_json_text_of(row, "id"));
-    if (!why && !(request->purges && request->is_dry_run)) {
-        const char *path = rt_arena_print(arena, "%s/%s%s", route, rt_json_text_of(row, "id"),
-                                          request->purges ? "" : query_of(self, topic));
-        if (!admin_ask(session, request->purges ? "DELETE" : "POST", path, RT_BYTES(NULL, 0)))
-            return false;
-        if (rt_json_parse(RT_BYTES(session->body, session->body_size), &answer, NULL))
-            answer = NULL;
-        if (session->status / 100 != 2)
-            why = rt_arena_print(arena, "%s (HTTP %d)", rt_json_text_of(answer, "reason"),
-                                 session->status);
-    }
+    const char *topic = rt_json_text_of(row, "topic");
     const char *verb = request->purges ? "purged" : "restored";
     if (why)
         line_print(stderr, rt_arena_print(arena, "%s: %s %s: %s", topic,
@@ -173,15 +169,68 @@ static bool row_restore_or_purge(struct run *self, const json_t *row) {
     for (size_t i = 0; i < json_array_size(notes); i++)
         line_print(stdout,
                    rt_arena_print(arena, "  %s.", json_string_value(json_array_get(notes, i))));
+    self->has_failed |= why != NULL;
+}
+
+static void answer_take(void *owner, size_t, bool is_answered) {
+    struct run *self = owner;
+    const struct admin_session *session = self->session;
+    const json_t *row = json_array_get(self->chosen, self->reported++);
+    const char *why = NULL;
+    json_t *answer = NULL;
+    self->has_failed |= !is_answered;
+    if (!is_answered) return;
+    if (rt_json_parse(RT_BYTES(session->body, session->body_size), &answer, NULL)) answer = NULL;
+    if (session->status / 100 != 2)
+        why = rt_arena_print(&self->arena, "%s (HTTP %d)", rt_json_text_of(answer, "reason"),
+                             session->status);
+    self->may_overlap |= json_is_false(json_object_get(answer, "hasTopicLimit"));
+    result_print(self, row, why, answer);
     json_decref(answer);
-    return !why;
+}
+
+// Writes the paths of the next rows, as far as they are of one namespace, and returns their number.
+static size_t paths_collect(struct run *self, const char **paths) {
+    const char *first = NULL;
+    size_t count = 0;
+    for (const json_t *row; (row = json_array_get(self->chosen, self->reported + count));) {
+        const char *topic = rt_json_text_of(row, "topic"), *route = route_of(self, topic);
+        if (obstacle_of(self, row) || (first && strcmp(route, first) != 0)) break;
+        first = route;
+        paths[count++] = rt_arena_print(&self->arena, "%s/%s%s", route, rt_json_text_of(row, "id"),
+                                        self->request->purges ? "" : query_of(self, topic));
+    }
+    return count;
+}
+
+// Restores go one by one until an answer shows that their namespace exists and has no limit of
+// topics. Concurrent ones would each create the namespace, or each count the same room as free.
+static void namespace_process(struct run *self, const char **paths) {
+    const char *method = self->request->purges ? "DELETE" : "POST";
+    const size_t count = paths_collect(self, paths);
+    self->may_overlap = self->request->purges;
+    for (size_t sent = 0, size; sent < count; sent += size) {
+        size = self->may_overlap ? count - sent : 1;
+        admin_ask_each(self->session, method, paths + sent, size, answer_take, self);
+    }
+}
+
+static void rows_process(struct run *self) {
+    const size_t count = json_array_size(self->chosen);
+    const char **paths = (const char **)rt_arena_zero(&self->arena, count + 1, sizeof(*paths));
+    while (self->reported < count) {
+        const char *obstacle = obstacle_of(self, json_array_get(self->chosen, self->reported));
+        if (obstacle || (self->request->purges && self->request->is_dry_run))
+            result_print(self, json_array_get(self->chosen, self->reported++), obstacle, NULL);
+        else
+            namespace_process(self, paths);
+    }
 }
 
 static int chosen_process(struct run *self) {
     const struct deleted_request *request = self->request;
-    bool is_done = true;
     for (size_t i = 0; i < request->name_count; i++)
-        is_done &= name_choose(self, request->names[i]);
+        self->has_failed |= !name_choose(self, request->names[i]);
     const size_t count = json_array_size(self->chosen);
     if (*request->as && !is_namespace(request->as) && count > 1 &&
         count_of(self, json_array_get(self->chosen, 0), "topic") < count) {
@@ -189,9 +238,8 @@ static int chosen_process(struct run *self) {
         return CLI_USAGE;
     }
     if (request->is_dry_run && count) rows_print(self, self->chosen);
-    for (size_t i = 0; i < count; i++)
-        is_done &= row_restore_or_purge(self, json_array_get(self->chosen, i));
-    return is_done ? CLI_OK : CLI_FAILED;
+    rows_process(self);
+    return self->has_failed ? CLI_FAILED : CLI_OK;
 }
 
 int deleted_topics_run(struct admin_session *session, const struct deleted_request *request) {

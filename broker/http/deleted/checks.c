@@ -22,10 +22,8 @@ static bool is_dry_run(struct deleted_call *self) {
 }
 
 static void restore_or_report(struct deleted_call *self) {
-    struct admin_call *call = &self->call;
     if (!is_dry_run(self)) return deleted_restore_start(self);
-    admin_reply_json(call, json_pack("{so sO}", "topic", rt_json_text(self->target.full), "notes",
-                                     json_object_get(call->result, "notes")));
+    deleted_restore_reply(self);
 }
 
 // THE LIMITS of topics, of the namespace and then of the tenant

@@ -94,6 +94,7 @@ void deleted_name_check(struct deleted_call *self, admin_handler *then);
 size_t deleted_restored_count(const struct deleted_call *self);
 // return.c
 void deleted_restore_start(struct deleted_call *self);
+void deleted_restore_reply(struct deleted_call *self);  // after a success
 // Gives the name up unless a log has been restored, and refuses the call with 409. Borrows `why`.
 void deleted_restore_refuse(struct deleted_call *self, const char *why);
 

@@ -53,14 +53,18 @@ void deleted_restore_refuse(struct deleted_call *self, const char *why) {
     meta_records_commit(context_of(self)->records, &self->commit, changes, count, on_released);
 }
 
+void deleted_restore_reply(struct deleted_call *self) {
+    admin_reply_json(&self->call, json_pack("{so sO sb}", "topic", rt_json_text(self->target.full),
+                                            "notes", json_object_get(self->call.result, "notes"),
+                                            "hasTopicLimit", self->topics_max > 0));
+}
+
 // THE KEPT RECORDS
 
 static void kept_delete(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (!check_or_refuse(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
-    if (self->at == self->count)
-        return admin_reply_json(call, json_pack("{so sO}", "topic", rt_json_text(self->target.full),
-                                                "notes", json_object_get(call->result, "notes")));
+    if (self->at == self->count) return deleted_restore_reply(self);
     if (admin_path_set(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
 }
 
@@ -341,8 +345,10 @@ static void on_folder(struct admin_call *call, rt_err err) {
 
 // WHAT A LOG NEEDS BEFORE IT IS LOADED: policies, schemas and origins
 
+// A topic without partitions has its claim in the folder already.
 static void folder_create(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
+    if (!err && !json_object_get(self->logs->kept, "whole")) return on_folder(call, RT_OK);
     const struct rt_bytes folder =
         proto_zk_path_parent(rt_bytes_of(deleted_log_path(self, &self->target)));
     if (check_or_refuse(self, err) &&

@@ -1,4 +1,4 @@
-"""Deleting and restoring many topics: the deletions run side by side, and a restore does not list all others."""
+"""Deleting and restoring many topics: the requests run side by side, and a restore does not list all others."""
 
 import http.server
 import json
@@ -35,20 +35,58 @@ class SlowDeleter(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class SlowRestorer(SlowDeleter):
+    """Keeps t0 to t40. Answers the restores after the first only in pairs, and refuses that of t3."""
+
+    def do_GET(self):
+        self.reply(200, [{"id": str(i), "topic": f"persistent://a/b/t{i}"} for i in range(41)])
+
+    def do_POST(self):
+        if "/0?" not in self.path:
+            self.pairs.wait(START_TIMEOUT_S)
+        self.reply(*((409, {"reason": "exists"}) if "/3?" in self.path else (200, {"hasTopicLimit": False})))
+
+
 class RoomyServer(http.server.ThreadingHTTPServer):
     request_queue_size = 64
 
 
+def run(url, *words):
+    return subprocess.run([program(), *words, "--url", url], capture_output=True, text=True, timeout=START_TIMEOUT_S,
+                          check=False)
+
+
 class Many(unittest.TestCase):
-    def test_deletions_are_under_way_together_and_reported_in_order(self):
-        server, names = self.enterContext(RoomyServer(("127.0.0.1", 0), SlowDeleter)), [f"t{i}" for i in range(40)]
+    def run_against(self, handler, *words):
+        server = self.enterContext(RoomyServer(("127.0.0.1", 0), handler))
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
-        done = subprocess.run([program(), "topics", "delete", *names, "--url", f"http://127.0.0.1:{server.server_port}"],
-                              capture_output=True, text=True, timeout=START_TIMEOUT_S, check=False)
+        return run(f"http://127.0.0.1:{server.server_port}", *words)
+
+    def test_deletions_are_under_way_together_and_reported_in_order(self):
+        names = [f"t{i}" for i in range(40)]
+        done = self.run_against(SlowDeleter, "topics", "delete", *names)
         self.assertEqual(done.stdout.splitlines(), [f"deleted {name}" for name in sorted(names) if name != "t3"])
         self.assertRegex(done.stderr, r"^.*412: in use\n.*the deletion of 't3' has failed\n$")
         self.assertEqual(done.returncode, 1)
+
+    def test_restores_are_under_way_together_and_reported_in_order(self):
+        done = self.run_against(SlowRestorer, "restore", "topics", "--deleted", "a/b")
+        self.assertEqual(done.stdout.splitlines(), [f"persistent://a/b/t{i}: restored" for i in range(41) if i != 3])
+        self.assertEqual((done.stderr, done.returncode), ("persistent://a/b/t3: NOT restored: exists (HTTP 409)\n", 1))
+
+    def test_many_restores_create_their_namespace_once_and_keep_its_limit(self):
+        server, space = self.enterContext(ListenerStandalone("standalone")), "public/many"
+        server.ask("PUT", f"namespaces/{space}")
+        for number in range(12):
+            publish(server, f"{space}/t{number}", ["0"])
+            server.ask("DELETE", f"persistent/{space}/t{number}")
+        server.ask("DELETE", f"namespaces/{space}")
+        server.ask("PUT", "namespaces/public/tight", {"max_topics_per_namespace": 4})
+        done = run(server.http, "restore", "topics", "--deleted", space, "--as", "public/tight")
+        self.assertEqual((done.stdout.count(": restored"), done.stderr.count("maxTopicsPerNamespace")), (4, 8))
+        done = run(server.http, "restore", "topics", "--deleted", space)
+        self.assertEqual((done.stdout.count(": restored"), done.stdout.count("created again"), done.stderr), (8, 1, ""))
 
     def test_the_kept_names_are_listed_again_only_after_a_deletion(self):
         server = self.enterContext(ListenerStandalone("standalone"))
