@@ -381,6 +381,7 @@ static void destroy(struct broker_feature *feature) {
     broker_segments_fini(&self->segments);
     rt_buf_fini(&self->jumps);
     broker_chunk_ranges_free(self);
+    rt_free(self->probes);
     rt_free(self);
 }
 

@@ -40,6 +40,7 @@ static void query_end(struct inquiry *self, rt_err err) {
     struct broker_topic *topic = self->offsets->feature.topic;
     struct broker_offset_query *query = self->query;
     broker_form_scratch_fini(&self->scratch);
+    broker_offset_walk_fini(&self->walk);
     rt_free(self);
     query->done(query, topic->state == BROKER_TOPIC_READY ? err : RT_EAGAIN);
     broker_topic_drop(topic);

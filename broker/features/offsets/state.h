@@ -82,6 +82,7 @@ struct broker_offsets {
 
     struct broker_offset_point marks[BROKER_OFFSET_MARKS];  // where readers have stopped lately
     unsigned oldest_mark;
+    struct broker_probes *probes;  // of searches by time (walk.c); NULL: there was none
     struct rt_list queries;  // struct broker_offsets_waiter
 };
 

@@ -10,6 +10,21 @@
 
 enum { FIRST_READ_COUNT = 16, READ_COUNT_MAX = 500, SKIP_BYTES = 1 << 20, IN_LOG = -1 };
 
+enum { PROBES_KEPT = 128 };
+
+// What the stamp of an entry tells a search.
+struct probe {
+    uint64_t ordinal;
+    int64_t offset, end, timestamp_bound;
+};
+
+// The latest probes of searches by time, as a sparse time index. A probe reads a whole entry, often
+// a batch of 1 MiB, and a stamp never changes.
+struct broker_probes {
+    struct probe items[PROBES_KEPT];
+    unsigned oldest;
+};
+
 // Exists during a step only, because most walks wait at the end of their topic.
 struct broker_walk_read {
     struct broker_offset_walk *walk;
@@ -110,9 +125,12 @@ static void step_end(struct broker_walk_read *step, rt_err err) {
     walk->done(walk, err);
 }
 
+static bool seeks_time(const struct broker_offset_walk *walk) {
+    return walk->timestamp_min && walk->place.compacted_ledger == IN_LOG;
+}
+
 static bool is_before_min_time(const struct broker_offset_walk *walk, int64_t timestamp_bound) {
-    return walk->timestamp_min && walk->place.compacted_ledger == IN_LOG &&
-           timestamp_bound < walk->timestamp_min;
+    return seeks_time(walk) && timestamp_bound < walk->timestamp_min;
 }
 
 // Narrows the search if all entries of the outline lie on one side of the wanted one.
@@ -148,29 +166,6 @@ static bool count_suffices(struct managed_read *read, const struct managed_outli
         return false;
     walk->place.point = end;
     return true;
-}
-
-// An entry without a usable stamp counts as wanted: a walk that begins too early is only slower.
-static void on_probed(struct managed_read *read, rt_err err) {
-    struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
-    struct broker_offset_walk *walk = step->walk;
-    struct broker_entry_facts facts;
-    struct broker_offset_stamp stamp;
-    if (!err && !read->count) return step_end(step, RT_OK);
-    if (err && err != RT_ECORRUPT && err != RT_ENOTFOUND) return step_end(step, err);
-    if (err || broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts) ||
-        !broker_offset_stamp_read(&facts.parts, &stamp)) {
-        walk->high.ordinal = read->first - 1;
-        return step_end(step, RT_OK);
-    }
-    int64_t end = stamp.offset + broker_offsets_taken(&facts, &stamp);
-    if (is_before_min_time(walk, stamp.timestamp_bound) || end <= walk->from.offset) {
-        walk->place.point = (struct broker_offset_point){read->first, end};
-    } else {
-        walk->high = (struct broker_offset_point){read->first - 1, stamp.offset};
-        if (stamp.offset <= walk->from.offset) walk->place.point = walk->high;
-    }
-    step_end(step, RT_OK);
 }
 
 // Returns RT_ECANCELED if the visitor stops before the entry.
@@ -232,6 +227,77 @@ static void on_entries(struct managed_read *read, rt_err err) {
     for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++)
         err = entry_visit(step, &read->entries[i]);
     step_end(step, err == RT_ECANCELED ? RT_OK : err);
+}
+
+// PROBES
+
+// Narrows the search. Returns whether the entry may be wanted.
+static bool probe_apply(struct broker_offset_walk *walk, const struct probe *probe) {
+    if (is_before_min_time(walk, probe->timestamp_bound) || probe->end <= walk->from.offset) {
+        walk->place.point = (struct broker_offset_point){probe->ordinal, probe->end};
+        return false;
+    }
+    walk->high = (struct broker_offset_point){probe->ordinal - 1, probe->offset};
+    if (probe->offset <= walk->from.offset) walk->place.point = walk->high;
+    return true;
+}
+
+static void probe_keep(struct broker_offsets *offsets, struct probe probe) {
+    if (!offsets->probes) offsets->probes = RT_NEW(struct broker_probes);
+    struct broker_probes *kept = offsets->probes;
+    kept->items[kept->oldest] = probe;
+    kept->oldest = (kept->oldest + 1) % PROBES_KEPT;
+}
+
+static void kept_probes_apply(struct broker_offset_walk *walk) {
+    const struct broker_probes *kept = broker_offsets_of(walk->topic)->probes;
+    for (unsigned i = 0; kept && i < PROBES_KEPT; i++) {
+        const struct probe *probe = &kept->items[i];
+        if (probe->ordinal > walk->place.point.ordinal && probe->ordinal <= walk->high.ordinal)
+            (void)probe_apply(walk, probe);
+    }
+}
+
+void broker_offset_walk_fini(struct broker_offset_walk *walk) {
+    rt_slice_drop(&walk->probed.payload);
+    walk->probed = (struct managed_entry){0};
+}
+
+// A search by time holds the earliest entry that may be wanted, so that it need not read that
+// entry again when it has ended in front of it.
+static rt_err time_probe_end(struct broker_walk_read *step, struct probe probe, bool is_wanted) {
+    struct broker_offset_walk *walk = step->walk;
+    if (walk->topic->state != BROKER_TOPIC_READY) return RT_EAGAIN;
+    probe_keep(broker_offsets_of(walk->topic), probe);
+    if (is_wanted) {
+        broker_offset_walk_fini(walk);
+        walk->probed = step->read.entries[0];
+        walk->probed.payload = rt_slice_hold(walk->probed.payload);
+    }
+    if (walk->probed.ordinal != walk->place.point.ordinal + 1) return RT_OK;
+    const rt_err err = entry_visit(step, &walk->probed);
+    broker_offset_walk_fini(walk);
+    return err == RT_ECANCELED ? RT_OK : err;
+}
+
+// An entry without a usable stamp counts as wanted: a walk that begins too early is only slower.
+static void on_probed(struct managed_read *read, rt_err err) {
+    struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
+    struct broker_offset_walk *walk = step->walk;
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    if (!err && !read->count) return step_end(step, RT_OK);
+    if (err && err != RT_ECORRUPT && err != RT_ENOTFOUND) return step_end(step, err);
+    if (err || broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts) ||
+        !broker_offset_stamp_read(&facts.parts, &stamp)) {
+        walk->high.ordinal = read->first - 1;
+        return step_end(step, RT_OK);
+    }
+    const struct probe probe = {read->first, stamp.offset,
+                                stamp.offset + broker_offsets_taken(&facts, &stamp),
+                                stamp.timestamp_bound};
+    const bool is_wanted = probe_apply(walk, &probe);
+    step_end(step, seeks_time(walk) ? time_probe_end(step, probe, is_wanted) : RT_OK);
 }
 
 // FINDING THE PLACE
@@ -301,13 +367,12 @@ static bool compacted_enter(struct broker_offset_walk *walk,
 // the range, in case the batches differ much in size.
 static uint64_t probe_choose(struct broker_offset_walk *walk) {
     struct broker_offset_point low = walk->place.point, high = walk->high;
-    bool seeks_time = walk->timestamp_min && walk->place.compacted_ledger == IN_LOG;
-    if (high.ordinal <= low.ordinal || (!seeks_time && low.offset >= walk->from.offset)) {
+    if (high.ordinal <= low.ordinal || (!seeks_time(walk) && low.offset >= walk->from.offset)) {
         walk->high = low;
         return 0;
     }
     uint64_t entries = high.ordinal - low.ordinal, skipped = entries / 2;
-    if (!seeks_time && walk->probes++ % 2 == 0 && high.offset > walk->from.offset) {
+    if (!seeks_time(walk) && walk->probes++ % 2 == 0 && high.offset > walk->from.offset) {
         double share =
             (double)(walk->from.offset - low.offset) / (double)(high.offset - low.offset);
         skipped = (uint64_t)(share * (double)entries);
@@ -328,6 +393,7 @@ static unsigned read_count_estimate(const struct broker_offset_walk *walk, size_
 // Reads at most up to the entry `last` of the place's log or ledger.
 static void read_start(struct broker_walk_read *step, uint64_t last, size_t size_max) {
     struct broker_offset_walk *walk = step->walk;
+    if (seeks_time(walk)) kept_probes_apply(walk);
     struct broker_offset_point point = walk->place.point;
     uint64_t probe = probe_choose(walk), left = last - point.ordinal;
     bool skips = step->segment.is_counted &&

@@ -36,6 +36,7 @@ struct broker_offset_walk {
     // Private from here.
     struct broker_offset_point high;  // while it searches: in front of an entry that is wanted
     unsigned probes;
+    struct managed_entry probed;  // of a search by time: the entry behind `high`, if it was read
     size_t entry_bytes;     // the mean size of the entries of the last read; 0: there was none
     int64_t passed_ledger;  // one more than the id of a compacted ledger that has nothing more
     bool suspects_damage;
@@ -46,8 +47,10 @@ struct broker_offset_walk {
 void broker_offset_walk_seek(struct broker_offset_walk *walk, int64_t offset,
                              struct broker_walk_place place);
 // Starts one read of entries up to the ordinal `last`, of about `size_max` bytes. A step that
-// searches visits nothing. Returns false, and calls nothing, if no entry is left.
+// searches an offset visits nothing. Returns false, and calls nothing, if no entry is left.
 bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, size_t size_max);
+// Required at the end of a walk that has had a `timestamp_min`.
+void broker_offset_walk_fini(struct broker_offset_walk *walk);
 // Announces steps of `size` bytes in all, as managed_ledger_expect() does, unless they search.
 bool broker_offset_walk_expect(struct broker_offset_walk *walk, size_t size);
 // Lets a walk that waits at the end of the log go on from there without a search.

@@ -196,6 +196,29 @@ Test(sim_kafka_store_costs, the_index_changes_no_answer_if_times_go_back_and_for
     reading_close();
 }
 
+// Returns the number of reads. The time of an offset is later than all before it.
+static unsigned time_seek_check(unsigned offset) {
+    const unsigned before = reading_log_reads;
+    cr_expect_eq(reading_offset_at((int64_t)times_ms[offset]), offset);
+    return reading_log_reads - before;
+}
+
+Test(sim_kafka_store_costs, seeks_by_time_probe_no_entry_twice) {
+    enum { COUNT = 64, HALVINGS = 6 };
+    BEGIN(ARCHIVE, LEDGERS_OF(400));
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+    fill(COUNT, false);
+    reload();
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), COUNT);
+    cr_expect_leq(time_seek_check(37), HALVINGS);
+    cr_expect_eq(time_seek_check(37), 1);
+    unsigned reads = 0;
+    for (unsigned i = 0; i < COUNT; i++) reads += time_seek_check(i * 27 % COUNT);
+    cr_expect_lt(reads, 2 * COUNT);
+    for (unsigned i = 0; i < COUNT; i++) cr_expect_eq(time_seek_check(i), 1);
+    reading_close();
+}
+
 // READERS
 
 // Each ledger by itself would take five requests in a row, until its read-ahead has grown.
