@@ -48,6 +48,8 @@ struct rt_bytes broker_entry_prefix(const struct proto_pulsar_entry *entry) {
 
 // WRITING
 
+enum { HEAD_SIZE = 10 };  // of an entry: magic, checksum, and the size of the metadata
+
 void broker_field_write_number(struct rt_writer *w, uint32_t field, uint64_t value) {
     rt_write_varint(w, (uint64_t)field << 3 | PROTO_PB_VARINT);
     rt_write_varint(w, value);
@@ -105,10 +107,14 @@ rt_err broker_entry_edit(const struct proto_pulsar_entry *entry,
                          const struct broker_entry_edit *edit, struct rt_buf *out) {
     struct rt_buf metadata = {0};
     struct rt_writer w = rt_writer_into(&metadata);
+    rt_buf_reserve(&metadata, entry->metadata.size + edit->fields.size);
     bool is_valid = metadata_write(entry->metadata, edit, &w);
     if (is_valid) {
+        const struct rt_bytes prefix =
+            edit->drops_broker_metadata ? (struct rt_bytes){0} : broker_entry_prefix(entry);
+        rt_buf_reserve(out, prefix.size + HEAD_SIZE + metadata.size + entry->payload.size);
         w = rt_writer_into(out);
-        if (!edit->drops_broker_metadata) rt_write_bytes(&w, broker_entry_prefix(entry));
+        rt_write_bytes(&w, prefix);
         proto_pulsar_entry_head_encode(rt_buf_bytes(&metadata), entry->payload, &w);
         rt_write_bytes(&w, entry->payload);
     }

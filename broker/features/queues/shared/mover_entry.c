@@ -9,6 +9,7 @@
 
 // A batch that would exceed this size with the new properties keeps its old ones.
 enum { BATCH_BYTES_MAX = 4 << 20 };
+enum { USUAL_FIELDS_BYTES = 256 };  // of the new fields of a copy
 enum { TOTAL_CHUNK_SIZE = 28 };  // field of MessageMetadata
 
 struct rt_bytes queue_entry_field(const struct broker_entry_facts *facts, uint32_t number) {
@@ -201,6 +202,7 @@ static rt_err write_without_marks(struct rt_bytes metadata, bool keeps_headers,
                                   struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
+    rt_buf_reserve(out, metadata.size);
     for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
         if (item.number != BROKER_PIECE_FIELD && item.number != BROKER_FORM_MARK_FIELD &&
             (keeps_headers || item.number != BROKER_FORM_HEADERS_FIELD) &&
@@ -229,6 +231,7 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
     struct rt_buf payload = {0}, metadata = {0};
     // Verifies the old checksum first, since the copy's new checksum would hide damage.
     if (!proto_pulsar_entry_is_intact(&parts)) return RT_ECORRUPT;
+    rt_buf_reserve(&fields.encoded, USUAL_FIELDS_BYTES);
     size_t plain_size = facts->is_batch ? batch_edit(parts.message, edit, &payload) : 0;
     if (plain_size) {
         parts.payload = rt_buf_bytes(&payload);

@@ -37,7 +37,7 @@ static void on_created(struct broker_manage_request *creation) {
     if (creation->result.error && creation->result.error != BROKER_MANAGE_EXISTS)
         rocketmq_fail_for_now(self->request, creation->result.why);
     else
-        rocketmq_append_start(self->request->server, &self->staging, self->message, 1,
+        rocketmq_append_start(self->request->server, self->staging.full, self->message, 1,
                               &self->append);
     broker_manage_fini(creation);
 }
@@ -85,7 +85,7 @@ static void half_store(struct rocketmq_request *request) {
     struct preparing *self = request->state;
     request->state = self->state;
     rocketmq_conn_register_producer(request->conn, self->group);
-    rocketmq_append_start(request->server, &self->staging, self->message, 1, &self->append);
+    rocketmq_append_start(request->server, self->staging.full, self->message, 1, &self->append);
 }
 
 void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocketmq_topic *topic,
@@ -148,7 +148,7 @@ static void verdict_store(struct rocketmq_request *request) {
     struct verdict *self = request->state;
     self->append = (struct rocketmq_append){.done = on_decided, .is_verdict = true};
     self->message = (struct broker_message){.properties = self->properties, .properties_count = 2};
-    rocketmq_append_start(request->server, &self->staging, &self->message, 1, &self->append);
+    rocketmq_append_start(request->server, self->staging.full, &self->message, 1, &self->append);
 }
 
 // Returns false if no staging topic is known. Otherwise the request goes on.

@@ -298,14 +298,15 @@ static void on_tick(struct rt_timer *timer) {
 }
 
 static struct rocketmq_line *line_new(struct rocketmq_server *server,
-                                      enum rocketmq_line_kind line_kind,
-                                      const struct broker_name *topic) {
+                                      enum rocketmq_line_kind line_kind, struct rt_bytes topic) {
+    struct broker_name name;
+    const rt_err err = broker_name_parse(topic, &name);
+    assert(!err);
     struct rocketmq_line *line = RT_NEW(struct rocketmq_line);
     line->server = server;
     line->line_kind = line_kind;
-    line->topic =
-        memcpy(rt_alloc_zero(1, topic->full.size + 1), topic->full.data, topic->full.size);
-    line->is_staging = broker_name_is_staging(topic) || broker_name_holds_delays(topic);
+    line->topic = memcpy(rt_alloc_zero(1, topic.size + 1), topic.data, topic.size);
+    line->is_staging = broker_name_is_staging(&name) || broker_name_holds_delays(&name);
     line->owner = (struct broker_writer_owner){
         .opened = on_opened, .ended = on_ended, .interrupted = on_interrupted};
     rt_list_init(&line->sent);
@@ -314,22 +315,22 @@ static struct rocketmq_line *line_new(struct rocketmq_server *server,
     rt_flush_init(&line->step, line_advance, "rocketmq.write");
     rt_timer_init(&line->tick, server->loop, on_tick, "rocketmq.write_tick");
     rt_timer_after(&line->tick, TICK_MS * RT_NS_PER_MS);
-    HASH_ADD_KEYPTR(hh, rocketmq_writing_of(server)->lines[line_kind], line->topic,
-                    topic->full.size, line);
+    HASH_ADD_KEYPTR(hh, rocketmq_writing_of(server)->lines[line_kind], line->topic, topic.size,
+                    line);
     broker_service_ref(server->service);
     return line;
 }
 
-void rocketmq_append_start(struct rocketmq_server *server, const struct broker_name *topic,
+void rocketmq_append_start(struct rocketmq_server *server, struct rt_bytes topic,
                            const struct broker_message *messages, size_t count,
                            struct rocketmq_append *append) {
     const enum rocketmq_line_kind line_kind =
         append->is_verdict ? ROCKETMQ_LINE_KIND_VERDICTS : ROCKETMQ_LINE_KIND_MESSAGES;
     struct rocketmq_line *line = NULL;
     assert(count);
-    HASH_FIND(hh, rocketmq_writing_of(server)->lines[line_kind], topic->full.data, topic->full.size,
-              line);
+    HASH_FIND(hh, rocketmq_writing_of(server)->lines[line_kind], topic.data, topic.size, line);
     if (!line) line = line_new(server, line_kind, topic);
+    assert(line->is_staging || !messages->deliver_at_ms);  // a reader by offset would get it early
     append->line = line;
     append->messages = messages;
     append->count = count;

@@ -43,10 +43,10 @@ struct rocketmq_append {
     struct broker_write write;  // of the first append of an entry, like the next
     size_t sharers;             // the appends of the entry
 };
-// `topic` is a partition, or a topic that is not partitioned; it is copied. The messages become one
-// entry. Appends of one loop to a topic keep their order, but see README.md. Only a staging topic
-// is created, if its namespace permits that, and it has no offsets.
-void rocketmq_append_start(struct rocketmq_server *server, const struct broker_name *topic,
+// `topic` is the valid full name of a partition, or of a topic that is not partitioned; it is
+// copied. The messages become one entry. Appends of one loop to a topic keep their order, but see
+// README.md. Only a staging topic is created, if its namespace permits that, and it has no offsets.
+void rocketmq_append_start(struct rocketmq_server *server, struct rt_bytes topic,
                            const struct broker_message *messages, size_t count,
                            struct rocketmq_append *append);
 

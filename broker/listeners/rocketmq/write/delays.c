@@ -7,6 +7,7 @@
 #include "proto/decimal.h"
 
 enum { MINUTE_S = 60, TIMER_MAX_MS = 3 * 24 * 3600 * 1000 };
+enum { STAGING_NAME_EXTRA = 32 };  // bytes that it has more than the name of its queue, at most
 
 // A level above the highest counts as the highest.
 static uint64_t level_ms(int64_t level) {
@@ -61,14 +62,13 @@ const char *rocketmq_delay_of(struct rt_bytes properties, uint64_t now_ms, uint6
 void rocketmq_queue_append(struct rocketmq_request *request, const struct rocketmq_topic *topic,
                            uint32_t queue, struct broker_message *messages, size_t count,
                            uint64_t due_ms, struct rocketmq_append *append) {
-    struct broker_name name = rocketmq_queue_name(topic, queue, &request->arena);
-    if (!due_ms) return rocketmq_append_start(request->server, &name, messages, count, append);
+    const struct broker_name name = rocketmq_queue_name(topic, queue, &request->arena);
+    if (!due_ms) return rocketmq_append_start(request->server, name.full, messages, count, append);
     struct rt_buf full = {0};
+    rt_buf_reserve(&full, name.full.size + STAGING_NAME_EXTRA);
     broker_delays_staging(&name, broker_record_tag(topic->id), &full);
-    const rt_err err = broker_name_parse(rt_buf_bytes(&full), &name);
-    assert(!err && broker_name_holds_delays(&name));  // a client's name is short and has no dot
     assert(count == 1);
     messages->deliver_at_ms = due_ms;
-    rocketmq_append_start(request->server, &name, messages, count, append);
+    rocketmq_append_start(request->server, rt_buf_bytes(&full), messages, count, append);
     rt_buf_fini(&full);
 }
