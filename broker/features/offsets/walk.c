@@ -87,6 +87,7 @@ void broker_offset_walk_seek(struct broker_offset_walk *walk, int64_t offset,
     walk->place = place;
     walk->high = place.point;
     walk->passed_ledger = 0;
+    broker_offset_walk_fini(walk);  // the held entry may lie in another segment
 }
 
 void broker_offset_walk_record_end(struct broker_offset_walk *walk) {
@@ -231,9 +232,13 @@ static void on_entries(struct managed_read *read, rt_err err) {
 
 // PROBES
 
+static bool probe_is_too_early(const struct broker_offset_walk *walk, const struct probe *probe) {
+    return is_before_min_time(walk, probe->timestamp_bound) || probe->end <= walk->from.offset;
+}
+
 // Narrows the search. Returns whether the entry may be wanted.
 static bool probe_apply(struct broker_offset_walk *walk, const struct probe *probe) {
-    if (is_before_min_time(walk, probe->timestamp_bound) || probe->end <= walk->from.offset) {
+    if (probe_is_too_early(walk, probe)) {
         walk->place.point = (struct broker_offset_point){probe->ordinal, probe->end};
         return false;
     }
@@ -249,11 +254,14 @@ static void probe_keep(struct broker_offsets *offsets, struct probe probe) {
     kept->oldest = (kept->oldest + 1) % PROBES_KEPT;
 }
 
-static void kept_probes_apply(struct broker_offset_walk *walk) {
+// Leaves the place in front of the entry `last`, since the step must read within its segment.
+static void kept_probes_apply(struct broker_offset_walk *walk, uint64_t last) {
     const struct broker_probes *kept = broker_offsets_of(walk->topic)->probes;
     for (unsigned i = 0; kept && i < PROBES_KEPT; i++) {
         const struct probe *probe = &kept->items[i];
-        if (probe->ordinal > walk->place.point.ordinal && probe->ordinal <= walk->high.ordinal)
+        if (probe->ordinal <= walk->place.point.ordinal || probe->ordinal > walk->high.ordinal)
+            continue;
+        if (probe->ordinal < last || !probe_is_too_early(walk, probe))
             (void)probe_apply(walk, probe);
     }
 }
@@ -393,7 +401,7 @@ static unsigned read_count_estimate(const struct broker_offset_walk *walk, size_
 // Reads at most up to the entry `last` of the place's log or ledger.
 static void read_start(struct broker_walk_read *step, uint64_t last, size_t size_max) {
     struct broker_offset_walk *walk = step->walk;
-    if (seeks_time(walk)) kept_probes_apply(walk);
+    if (seeks_time(walk)) kept_probes_apply(walk, last);
     struct broker_offset_point point = walk->place.point;
     uint64_t probe = probe_choose(walk), left = last - point.ordinal;
     bool skips = step->segment.is_counted &&

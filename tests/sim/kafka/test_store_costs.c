@@ -1,4 +1,5 @@
 // What seeks and readers of an offloaded topic cost when each request to the store takes 50 ms.
+#include "broker/features/offsets/state.h"
 #include "broker/storage/objects/objects.h"
 #include "proto/kafka/records/batch.h"
 #include "runtime/file.h"
@@ -216,6 +217,19 @@ Test(sim_kafka_store_costs, seeks_by_time_probe_no_entry_twice) {
     for (unsigned i = 0; i < COUNT; i++) reads += time_seek_check(i * 27 % COUNT);
     cr_expect_lt(reads, 2 * COUNT);
     for (unsigned i = 0; i < COUNT; i++) cr_expect_eq(time_seek_check(i), 1);
+    reading_close();
+}
+
+// A scan takes a segment's bound from all its stamps, and the first has that of the ledger before.
+Test(sim_kafka_store_costs, kept_probes_skip_no_entry_behind_a_segment_with_a_loose_bound) {
+    enum { COUNT = 20 };
+    BEGIN(ARCHIVE, LEDGERS_OF(8));
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+    fill(COUNT, false);
+    const struct broker_segments *segments = &broker_offsets_of(the_topic())->segments;
+    cr_assert_gt(segments->count, 1);
+    segments->items[0].timestamp_bound = (int64_t)times_ms[COUNT - 1];
+    for (unsigned i = 0; i < 2 * COUNT; i++) (void)time_seek_check(i / 2);
     reading_close();
 }
 
