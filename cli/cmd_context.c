@@ -7,6 +7,7 @@
 #include "cli/shared/unknown_word.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/file.h"
 #include "runtime/host.h"
 
@@ -17,37 +18,36 @@ struct context_config {
         *store_url, *user, *password_file, *standby_key_file;
     bool verify_host;
 };
-#define TEXT(label, second, member, text)                                                 \
-    {                                                                                     \
-        .name = (label), .also = (second), .type = RT_OPTION_TEXT,                        \
-        .offset = offsetof(struct context_config, member), .fallback = "", .help = (text) \
-    }
+#define AT(member) offsetof(struct context_config, member)
 static const struct rt_option options[] = {
-    TEXT("webServiceUrl", "adminUrl", web_url,
-         "HTTP addresses of the brokers: http://host:port[,host:port..]."),
-    TEXT("brokerServiceUrl", "serviceUrl", service_url,
-         "Addresses for producers and consumers: pulsar://host:port[,host:port..]."),
-    TEXT("metadataStoreUrl", NULL, store_url,
-         "Addresses of the metadata servers, for 'zk' and the tools of 'bookie': "
-         "host:port[,host:port..][/chroot]."),
-    TEXT("user", NULL, user, PULSAR_USER_HELP),
-    TEXT("passwordFile", NULL, password_file, "File whose first line is the password of --user."),
-    TEXT("authPlugin", NULL, auth_plugin, PULSAR_AUTH_PLUGIN_HELP),
-    TEXT("authParams", "token", auth_params,
-         "Token, or file:PATH of a file with it, which is safer. For other plugins, their "
-         "parameters."),
-    TEXT("tlsTrustCertsFilePath", "trustCertFile", ca_file, "File with trusted CA certificates."),
-    TEXT("tlsCertificateFilePath", NULL, cert_file, "File with the client certificate."),
-    TEXT("tlsKeyFilePath", NULL, key_file, "File with the private key of the client certificate."),
-    TEXT("standbyKeyFile", NULL, standby_key_file, "File with the key of a standby, for 'region'."),
-    {.name = "tlsEnableHostnameVerification",
-     .type = RT_OPTION_BOOL,
-     .offset = offsetof(struct context_config, verify_host),
-     .fallback = "true",
-     .help = "Check that a broker's certificate is issued for its host name."},
+    TEXT_OPTION("webServiceUrl", AT(web_url), "",
+                "HTTP addresses of the brokers: http://host:port[,host:port..].",
+                .also = "adminUrl"),
+    TEXT_OPTION("brokerServiceUrl", AT(service_url), "",
+                "Addresses for producers and consumers: pulsar://host:port[,host:port..].",
+                .also = "serviceUrl"),
+    TEXT_OPTION("metadataStoreUrl", AT(store_url), "",
+                "Addresses of the metadata servers, for 'zk' and the tools of 'bookie': "
+                "host:port[,host:port..][/chroot]."),
+    TEXT_OPTION("user", AT(user), "", PULSAR_USER_HELP),
+    TEXT_OPTION("passwordFile", AT(password_file), "",
+                "File whose first line is the password of --user."),
+    TEXT_OPTION("authPlugin", AT(auth_plugin), "", PULSAR_AUTH_PLUGIN_HELP),
+    TEXT_OPTION("authParams", AT(auth_params), "",
+                "Token, or file:PATH of a file with it, which is safer. For other plugins, their "
+                "parameters.",
+                .also = "token"),
+    TEXT_OPTION("tlsTrustCertsFilePath", AT(ca_file), "", "File with trusted CA certificates.",
+                .also = "trustCertFile"),
+    TEXT_OPTION("tlsCertificateFilePath", AT(cert_file), "", "File with the client certificate."),
+    TEXT_OPTION("tlsKeyFilePath", AT(key_file), "",
+                "File with the private key of the client certificate."),
+    TEXT_OPTION("standbyKeyFile", AT(standby_key_file), "",
+                "File with the key of a standby, for 'region'."),
+    BOOL_OPTION("tlsEnableHostnameVerification", AT(verify_host), "true",
+                "Check that a broker's certificate is issued for its host name."),
 };
-static const struct rt_option_table table = {
-    .name = "context", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("context", options);
 
 struct place {
     struct rt_machine *machine;

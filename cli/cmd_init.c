@@ -8,6 +8,7 @@
 #include "cli/init_files.h"
 #include "cli/shared/command.h"
 #include "cli/zk/zk_session.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/latch.h"
 
 static const char command_name[] = "init";
@@ -19,102 +20,57 @@ struct init_config {
     struct init_files_config files;
 };
 
-#define OPTION_AT(field) .offset = offsetof(struct init_config, field)
-
-#define TEXT(label, field, preset, text)                                                 \
-    {                                                                                    \
-        .name = (label), .type = RT_OPTION_TEXT, OPTION_AT(field), .fallback = (preset), \
-        .help = (text)                                                                   \
-    }
+#define AT(member) offsetof(struct init_config, member)
 
 // The first FILE_OPTION_COUNT options write files, and the first SECURE_OPTION_COUNT need --secure.
 enum { SECURE_OPTION_COUNT = 6, FILE_OPTION_COUNT = 12 };
 static const struct rt_option options[] = {
-    {.name = "secure",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(files.is_secure),
-     .fallback = "false",
-     .help = "Make certificates and an administrator, and write files for servers that need TLS "
-             "and a login on every port. Without --hosts they are for a standalone."},
-    TEXT("user", files.user, "admin", "With --secure: name of the administrator."),
-    TEXT("passwordFile", files.password_file, "",
-         "With --secure: file with the administrator's password; - is stdin. Without it the "
-         "terminal asks. Without a terminal a password is generated into admin.password."),
-    TEXT("names", files.names, "",
-         "With --secure: further names and addresses by which clients reach this machine, with "
-         "commas."),
-    TEXT("authority", files.authority, "",
-         "With --secure: folder with the keys that sign certificates. Without it, authority in "
-         "--config-dir."),
-    {.name = "renew",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(files.renews),
-     .fallback = "false",
-     .help = "With --secure: only replace the certificates in --config-dir. Their keys and names "
-             "stay, and --names are added."},
-    {.name = "hosts",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(files.hosts),
-     .fallback = "",
-     .help = "Names or addresses of all machines, with commas, in the same order on each. The "
-             "first three also run the metadata service."},
-    {.name = "host",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(files.host),
-     .fallback = "",
-     .help = "The machine of --hosts whose files are written. Without it, this machine. For "
-             "a standalone: the name by which other computers connect."},
-    {.name = "configDir",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(files.config_dir),
-     .fallback = "",
-     .help = "Directory that the files are written to. Without it /etc/geminga, or for a "
-             "standalone the working directory."},
-    {.name = "dataDir",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(files.data_dir),
-     .fallback = "",
-     .help = "Absolute path of the directory that the servers keep their data in. Without it "
-             "/var/lib/geminga, or for a standalone outside /etc/geminga, data in --config-dir."},
-    {.name = "clusterName",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(files.cluster),
-     .fallback = "",
-     .help = "Name of the cluster. Without it cluster-1, or standalone."},
-    {.name = "allProtocols",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(files.serves_all_protocols),
-     .fallback = "false",
-     .help = "With --hosts: the brokers also serve Kafka, MQTT and AMQP."},
-    {.name = "config",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(file),
-     .fallback = "",
-     .help = "bookkeeper.conf of the cluster's bookies. The address of the metadata service is "
-             "read from it."},
-    {.name = "metadataServiceUri",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(metadata_uri),
-     .fallback = "",
-     .help = "Metadata service and path of the new cluster, instead of those in --config. Without "
-             "either it is zk+hierarchical://localhost:2181/ledgers."},
-    {.name = "timeout",
-     .type = RT_OPTION_DURATION,
-     OPTION_AT(timeout_ms),
-     .fallback = "10000",
-     .unit_ns = 1000000,
-     .min = 1,
-     .max = 3600000,
-     .help = "Longest time to wait for the metadata service to start, or to reply."},
-    {.name = "ifMissing",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(if_missing),
-     .fallback = "false",
-     .help = "Exit with status 0 if the cluster exists already."},
+    BOOL_OPTION("secure", AT(files.is_secure), "false",
+                "Make certificates and an administrator, and write files for servers that need TLS "
+                "and a login on every port. Without --hosts they are for a standalone."),
+    TEXT_OPTION("user", AT(files.user), "admin", "With --secure: name of the administrator."),
+    TEXT_OPTION("passwordFile", AT(files.password_file), "",
+                "With --secure: file with the administrator's password; - is stdin. Without it the "
+                "terminal asks. Without a terminal a password is generated into admin.password."),
+    TEXT_OPTION("names", AT(files.names), "",
+                "With --secure: further names and addresses by which clients reach this machine, "
+                "with commas."),
+    TEXT_OPTION("authority", AT(files.authority), "",
+                "With --secure: folder with the keys that sign certificates. Without it, authority "
+                "in --config-dir."),
+    BOOL_OPTION("renew", AT(files.renews), "false",
+                "With --secure: only replace the certificates in --config-dir. Their keys and "
+                "names stay, and --names are added."),
+    TEXT_OPTION("hosts", AT(files.hosts), "",
+                "Names or addresses of all machines, with commas, in the same order on each. The "
+                "first three also run the metadata service."),
+    TEXT_OPTION("host", AT(files.host), "",
+                "The machine of --hosts whose files are written. Without it, this machine. For a "
+                "standalone: the name by which other computers connect."),
+    TEXT_OPTION("configDir", AT(files.config_dir), "",
+                "Directory that the files are written to. Without it /etc/geminga, or for a "
+                "standalone the working directory."),
+    TEXT_OPTION(
+        "dataDir", AT(files.data_dir), "",
+        "Absolute path of the directory that the servers keep their data in. Without it "
+        "/var/lib/geminga, or for a standalone outside /etc/geminga, data in --config-dir."),
+    TEXT_OPTION("clusterName", AT(files.cluster), "",
+                "Name of the cluster. Without it cluster-1, or standalone."),
+    BOOL_OPTION("allProtocols", AT(files.serves_all_protocols), "false",
+                "With --hosts: the brokers also serve Kafka, MQTT and AMQP."),
+    TEXT_OPTION("config", AT(file), "",
+                "bookkeeper.conf of the cluster's bookies. The address of the metadata service is "
+                "read from it."),
+    TEXT_OPTION("metadataServiceUri", AT(metadata_uri), "",
+                "Metadata service and path of the new cluster, instead of those in --config. "
+                "Without either it is zk+hierarchical://localhost:2181/ledgers."),
+    DURATION_OPTION("timeout", AT(timeout_ms), "10000", RT_NS_PER_MS, 1, 3600000,
+                    "Longest time to wait for the metadata service to start, or to reply."),
+    BOOL_OPTION("ifMissing", AT(if_missing), "false",
+                "Exit with status 0 if the cluster exists already."),
 };
 
-static const struct rt_option_table table = {
-    .name = "init", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("init", options);
 
 struct making {
     struct bookie_layout layout;

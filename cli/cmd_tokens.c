@@ -7,6 +7,7 @@
 #include "broker/auth/tokens.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/unknown_word.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/file.h"
 #include "runtime/json/json.h"
 #include "runtime/text/base64.h"
@@ -18,46 +19,37 @@ struct tokens_config {
     bool base64;
 };
 
-#define TEXT(label, member, preset, text)                                                          \
-    {                                                                                              \
-        .name = (label), .type = RT_OPTION_TEXT, .offset = offsetof(struct tokens_config, member), \
-        .fallback = (preset), .help = (text)                                                       \
-    }
+#define AT(member) offsetof(struct tokens_config, member)
 #define KEY_FORM " A file, or data:;base64,KEY."
 
-#define ALGORITHM                             \
-    TEXT("signatureAlgorithm", algorithm, "", \
-         "HS256, HS384 or HS512 for secret keys, RS256, RS384 or RS512 for key pairs.")
-#define SECRET TEXT("secretKey", secret, "", "Secret key." KEY_FORM)
-#define TOKEN_FILE TEXT("tokenFile", token_file, "", "File with the token. - is stdin.")
-#define TABLE(list) \
-    { .name = "tokens", .options = (list), .count = sizeof(list) / sizeof((list)[0]) }
+#define ALGORITHM                                        \
+    TEXT_OPTION("signatureAlgorithm", AT(algorithm), "", \
+                "HS256, HS384 or HS512 for secret keys, RS256, RS384 or RS512 for key pairs.")
+#define SECRET TEXT_OPTION("secretKey", AT(secret), "", "Secret key." KEY_FORM)
+#define TOKEN_FILE TEXT_OPTION("tokenFile", AT(token_file), "", "File with the token. - is stdin.")
 
 static const struct rt_option secret_options[] = {
     ALGORITHM,
-    TEXT("output", output, "", "File for the new secret key. Without it the key goes to stdout."),
-    {.name = "base64",
-     .type = RT_OPTION_BOOL,
-     .offset = offsetof(struct tokens_config, base64),
-     .fallback = "false",
-     .help = "Write the key as text, in Base64."}};
+    TEXT_OPTION("output", AT(output), "",
+                "File for the new secret key. Without it the key goes to stdout."),
+    BOOL_OPTION("base64", AT(base64), "false", "Write the key as text, in Base64.")};
 static const struct rt_option pair_options[] = {
-    TEXT("outputPrivateKey", private_output, "", "File for the new private key."),
-    TEXT("outputPublicKey", public_output, "", "File for the new public key.")};
+    TEXT_OPTION("outputPrivateKey", AT(private_output), "", "File for the new private key."),
+    TEXT_OPTION("outputPublicKey", AT(public_output), "", "File for the new public key.")};
 static const struct rt_option create_options[] = {
-    ALGORITHM, SECRET, TEXT("privateKey", private_key, "", "Private key." KEY_FORM),
-    TEXT("subject", subject, "", "Role of the client that will have the token."),
-    TEXT("expiryTime", expiry, "",
-         "Time for which the token is valid, such as 12h, 30d or 1y. "
-         "Without it the token does not expire.")};
+    ALGORITHM, SECRET, TEXT_OPTION("privateKey", AT(private_key), "", "Private key." KEY_FORM),
+    TEXT_OPTION("subject", AT(subject), "", "Role of the client that will have the token."),
+    TEXT_OPTION("expiryTime", AT(expiry), "",
+                "Time for which the token is valid, such as 12h, 30d or 1y. Without it the token "
+                "does not expire.")};
 static const struct rt_option show_options[] = {TOKEN_FILE};
 static const struct rt_option validate_options[] = {
-    SECRET, TEXT("publicKey", public_key, "", "Public key." KEY_FORM), TOKEN_FILE};
-static const struct rt_option_table secret_table = TABLE(secret_options),
-                                    pair_table = TABLE(pair_options),
-                                    create_table = TABLE(create_options),
-                                    show_table = TABLE(show_options),
-                                    validate_table = TABLE(validate_options);
+    SECRET, TEXT_OPTION("publicKey", AT(public_key), "", "Public key." KEY_FORM), TOKEN_FILE};
+static const struct rt_option_table secret_table = OPTION_TABLE("tokens", secret_options),
+                                    pair_table = OPTION_TABLE("tokens", pair_options),
+                                    create_table = OPTION_TABLE("tokens", create_options),
+                                    show_table = OPTION_TABLE("tokens", show_options),
+                                    validate_table = OPTION_TABLE("tokens", validate_options);
 
 static const struct pulsar_short shorts[] = {{"-a", "--signature-algorithm"},
                                              {"-o", "--output"},

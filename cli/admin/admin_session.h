@@ -7,6 +7,7 @@
 #include "cli/shared/command.h"
 #include "cli/shared/http_fetch.h"
 #include "cli/shared/pulsar_auth.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/json/json.h"
 
 // First member of the configuration struct of each command that uses a session. The keys are those
@@ -18,43 +19,32 @@ struct admin_access {
     uint64_t timeout_s;
 };
 
-#define ADMIN_ACCESS_TEXT(label, second, member, preset, text)                                \
-    {                                                                                         \
-        .name = (label), .also = (second), .type = RT_OPTION_TEXT,                            \
-        .offset = offsetof(struct admin_access, member), .fallback = (preset), .help = (text) \
-    }
-#define ADMIN_ACCESS_BOOL(label, second, member, preset, text)                                \
-    {                                                                                         \
-        .name = (label), .also = (second), .type = RT_OPTION_BOOL,                            \
-        .offset = offsetof(struct admin_access, member), .fallback = (preset), .help = (text) \
-    }
-#define ADMIN_ACCESS_OPTIONS                                                                    \
-    ADMIN_ACCESS_TEXT("adminUrl", "webServiceUrl", url, "http://localhost:8080",                \
-                      "HTTP addresses of brokers: http://host:port[,host:port..], or https:// " \
-                      "for TLS. --url is the same."),                                           \
-        ADMIN_ACCESS_TEXT("user", NULL, user, "", PULSAR_USER_HELP),                            \
-        ADMIN_ACCESS_TEXT("passwordFile", NULL, password_file, "", PULSAR_PASSWORD_FILE_HELP),  \
-        ADMIN_ACCESS_TEXT("authParams", "token", auth_params, "", PULSAR_AUTH_PARAMS_HELP),     \
-        ADMIN_ACCESS_TEXT("authPlugin", NULL, auth_plugin, "", PULSAR_AUTH_PLUGIN_HELP),        \
-        ADMIN_ACCESS_TEXT("tlsTrustCertsFilePath", "tlsTrustCertPath", ca_file, "",             \
-                          "File with the CA certificates that the broker's certificate is "     \
-                          "checked against."),                                                  \
-        ADMIN_ACCESS_TEXT("tlsCertificateFilePath", NULL, cert_file, "",                        \
-                          "File with the client certificate, for brokers that require one."),   \
-        ADMIN_ACCESS_TEXT("tlsKeyFilePath", NULL, key_file, "",                                 \
-                          "File with the private key of the client certificate."),              \
-        ADMIN_ACCESS_BOOL("tlsAllowInsecureConnection", "tlsAllowInsecure", allow_insecure,     \
-                          "false", "Accept any certificate of a broker, without checking it."), \
-        ADMIN_ACCESS_BOOL("tlsEnableHostnameVerification", NULL, verify_host, "true",           \
-                          "Check that a broker's certificate is issued for its host name."),    \
-        {.name = "requestTimeout",                                                              \
-         .type = RT_OPTION_DURATION,                                                            \
-         .offset = offsetof(struct admin_access, timeout_s),                                    \
-         .fallback = "300",                                                                     \
-         .min = 1,                                                                              \
-         .max = 24 * 3600,                                                                      \
-         .unit_ns = UINT64_C(1000000000),                                                       \
-         .help = "Longest time without an answer, in seconds."}
+#define ADMIN_AT(member) offsetof(struct admin_access, member)
+#define ADMIN_ACCESS_OPTIONS                                                                       \
+    TEXT_OPTION("adminUrl", ADMIN_AT(url), "http://localhost:8080",                                \
+                "HTTP addresses of brokers: http://host:port[,host:port..], or https:// for TLS. " \
+                "--url is the same.",                                                              \
+                .also = "webServiceUrl"),                                                          \
+        TEXT_OPTION("user", ADMIN_AT(user), "", PULSAR_USER_HELP),                                 \
+        TEXT_OPTION("passwordFile", ADMIN_AT(password_file), "", PULSAR_PASSWORD_FILE_HELP),       \
+        TEXT_OPTION("authParams", ADMIN_AT(auth_params), "", PULSAR_AUTH_PARAMS_HELP,              \
+                    .also = "token"),                                                              \
+        TEXT_OPTION("authPlugin", ADMIN_AT(auth_plugin), "", PULSAR_AUTH_PLUGIN_HELP),             \
+        TEXT_OPTION(                                                                               \
+            "tlsTrustCertsFilePath", ADMIN_AT(ca_file), "",                                        \
+            "File with the CA certificates that the broker's certificate is checked against.",     \
+            .also = "tlsTrustCertPath"),                                                           \
+        TEXT_OPTION("tlsCertificateFilePath", ADMIN_AT(cert_file), "",                             \
+                    "File with the client certificate, for brokers that require one."),            \
+        TEXT_OPTION("tlsKeyFilePath", ADMIN_AT(key_file), "",                                      \
+                    "File with the private key of the client certificate."),                       \
+        BOOL_OPTION("tlsAllowInsecureConnection", ADMIN_AT(allow_insecure), "false",               \
+                    "Accept any certificate of a broker, without checking it.",                    \
+                    .also = "tlsAllowInsecure"),                                                   \
+        BOOL_OPTION("tlsEnableHostnameVerification", ADMIN_AT(verify_host), "true",                \
+                    "Check that a broker's certificate is issued for its host name."),             \
+        DURATION_OPTION("requestTimeout", ADMIN_AT(timeout_s), "300", RT_NS_PER_S, 1, 24 * 3600,   \
+                        "Longest time without an answer, in seconds.")
 
 struct admin_session {
     const char *command;  // for error messages

@@ -3,6 +3,7 @@
 
 #include "cli/apply/apply.h"
 #include "cli/shared/pulsar_run.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/mem.h"
 #include "runtime/text_file.h"
 
@@ -110,22 +111,17 @@ static int run_apply(const struct cli_call *call) {
     return status;
 }
 
-#define SWITCH(label, member, text)                  \
-    {.name = (label),                                \
-     .type = RT_OPTION_BOOL,                         \
-     .offset = offsetof(struct apply_flags, member), \
-     .fallback = "false",                            \
-     .help = (text)}
+#define AT(member) offsetof(struct apply_flags, member)
 
 static const struct rt_option options[] = {
-    SWITCH("dryRun", is_dry_run, "Print the differences, and change nothing."),
-    SWITCH("export", exports, "Print what the cluster has, as a file for this command."),
-    SWITCH("prune", prunes, "Also remove what the file's sections do not list."),
-    SWITCH("deleteMessages", deletes_messages,
-           "Let --prune delete topics and queues that have messages."),
+    BOOL_OPTION("dryRun", AT(is_dry_run), "false", "Print the differences, and change nothing."),
+    BOOL_OPTION("export", AT(exports), "false",
+                "Print what the cluster has, as a file for this command."),
+    BOOL_OPTION("prune", AT(prunes), "false", "Also remove what the file's sections do not list."),
+    BOOL_OPTION("deleteMessages", AT(deletes_messages), "false",
+                "Let --prune delete topics and queues that have messages."),
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = {
-    .name = "apply", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("apply", options);
 
 const struct cli_command cli_command_apply = {
     .name = "apply",

@@ -10,6 +10,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/standby_key.h"
 #include "cli/status/status.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/json/json.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
@@ -26,26 +27,22 @@ struct backup_flags {
     bool is_json;
 };
 
-#define FLAG(label, kind, member, preset, text)                                       \
-    .name = (label), .type = (kind), .offset = offsetof(struct backup_flags, member), \
-    .fallback = (preset), .help = (text)
+#define AT(member) offsetof(struct backup_flags, member)
 static const struct rt_option options[] = {
-    {FLAG("to", RT_OPTION_TEXT, to, "",
-          "s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute path of a folder on the "
-          "broker's machine. Without it: the broker's geminga.backupUrl.")},
-    {FLAG("keyFile", RT_OPTION_TEXT, key_file, "",
-          "File with the key, which is sent to the broker. Without it: the broker's "
-          "geminga.backupKeyFile.")},
-    {FLAG("standbyKeyFile", RT_OPTION_TEXT, standby_key_file, "",
-          "File with the key of geminga.standbyKeyFile. With it, a standby cluster saves its last "
-          "complete cut.")},
-    {FLAG("every", RT_OPTION_DURATION, every_s, "0",
-          "Keep running, and begin a backup at this interval, such as 5m."),
-     .max = INT32_MAX, .unit_ns = RT_NS_PER_S},
-    {FLAG("json", RT_OPTION_BOOL, is_json, "false", "Print the result as JSON.")},
+    TEXT_OPTION("to", AT(to), "",
+                "s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute path of a folder on "
+                "the broker's machine. Without it: the broker's geminga.backupUrl."),
+    TEXT_OPTION("keyFile", AT(key_file), "",
+                "File with the key, which is sent to the broker. Without it: the broker's "
+                "geminga.backupKeyFile."),
+    TEXT_OPTION("standbyKeyFile", AT(standby_key_file), "",
+                "File with the key of geminga.standbyKeyFile. With it, a standby cluster saves its "
+                "last complete cut."),
+    DURATION_OPTION("every", AT(every_s), "0", RT_NS_PER_S, 0, INT32_MAX,
+                    "Keep running, and begin a backup at this interval, such as 5m."),
+    BOOL_OPTION("json", AT(is_json), "false", "Print the result as JSON."),
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = {
-    .name = "backup", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("backup", options);
 
 static uint64_t now_ms(const struct admin_session *session) {
     return rt_loop_clock(rt_machine_loop(session->machine, 0)) / RT_NS_PER_MS;

@@ -10,6 +10,7 @@
 #include "cli/backup/backup_parts.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/latch.h"
 #include "runtime/real/real.h"
 #include "runtime/text/time_text.h"
@@ -23,22 +24,19 @@ struct check_flags {
     bool takes_all;
 };
 
-#define FLAG(label, kind, member, preset, text)                                \
-    {                                                                          \
-        .name = (label), .type = (kind), .fallback = (preset), .help = (text), \
-        .offset = offsetof(struct check_flags, member)                         \
-    }
+#define AT(member) offsetof(struct check_flags, member)
 static const struct rt_option options[] = {
     ADMIN_ACCESS_OPTIONS,
-    FLAG("from", RT_OPTION_TEXT, from, "",
-         "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute "
-         "path of a folder. Without it: the cluster's geminga.backupUrl. Credentials come from the "
-         "environment."),
-    FLAG("instance", RT_OPTION_TEXT, instance, "", "Only the cluster with this instance id."),
-    FLAG("keyFile", RT_OPTION_TEXT, key_file, "", "File with the key of the backups."),
-    FLAG("at", RT_OPTION_TEXT, at, "",
-         "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
-    FLAG("all", RT_OPTION_BOOL, takes_all, "false", "Check all backups, not only the newest."),
+    TEXT_OPTION("from", AT(from), "",
+                "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the "
+                "absolute path of a folder. Without it: the cluster's geminga.backupUrl. "
+                "Credentials come from the environment."),
+    TEXT_OPTION("instance", AT(instance), "", "Only the cluster with this instance id."),
+    TEXT_OPTION("keyFile", AT(key_file), "", "File with the key of the backups."),
+    TEXT_OPTION(
+        "at", AT(at), "",
+        "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
+    BOOL_OPTION("all", AT(takes_all), "false", "Check all backups, not only the newest."),
 };
 enum { OPTIONS = sizeof(options) / sizeof(options[0]), ONLY_OF_VERIFY = 3 };
 static const struct rt_option_table list_table = {

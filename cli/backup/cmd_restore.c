@@ -9,6 +9,7 @@
 #include "meta/server/move/marks.h"
 #include "meta/server/node/zoo_config.h"
 #include "proto/decimal.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/file.h"
 #include "runtime/latch.h"
 #include "runtime/real/real.h"
@@ -19,30 +20,26 @@ struct restore_flags {
     bool accepts_missing, only_if_empty;
 };
 
-#define FLAG(label, kind, member, preset, text)                                \
-    {                                                                          \
-        .name = (label), .type = (kind), .fallback = (preset), .help = (text), \
-        .offset = offsetof(struct restore_flags, member)                       \
-    }
+#define AT(member) offsetof(struct restore_flags, member)
 static const struct rt_option options[] = {
-    FLAG("from", RT_OPTION_TEXT, from, "",
-         "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute "
-         "path of a folder. The brokers read from there, too."),
-    FLAG("keyFile", RT_OPTION_TEXT, key_file, "", "File with the key of the backups."),
-    FLAG("at", RT_OPTION_TEXT, at, "",
-         "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
-    FLAG("instance", RT_OPTION_TEXT, instance, "",
-         "The instance id of the cluster, if the place has backups of several."),
-    FLAG("dataDir", RT_OPTION_TEXT, data_dir, "", "The empty data directory of a standalone."),
-    FLAG("metaConfig", RT_OPTION_TEXT, meta_config, "",
-         "For a cluster: the zoo.cfg of one new metadata server, whose dataDir is empty."),
-    FLAG("allowMissing", RT_OPTION_BOOL, accepts_missing, "false",
-         "Restore although entries are missing in the backup. Their readers wait."),
-    FLAG("ifEmpty", RT_OPTION_BOOL, only_if_empty, "false",
-         "If the directory has data, do nothing and exit with status 0."),
+    TEXT_OPTION("from", AT(from), "",
+                "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the "
+                "absolute path of a folder. The brokers read from there, too."),
+    TEXT_OPTION("keyFile", AT(key_file), "", "File with the key of the backups."),
+    TEXT_OPTION(
+        "at", AT(at), "",
+        "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
+    TEXT_OPTION("instance", AT(instance), "",
+                "The instance id of the cluster, if the place has backups of several."),
+    TEXT_OPTION("dataDir", AT(data_dir), "", "The empty data directory of a standalone."),
+    TEXT_OPTION("metaConfig", AT(meta_config), "",
+                "For a cluster: the zoo.cfg of one new metadata server, whose dataDir is empty."),
+    BOOL_OPTION("allowMissing", AT(accepts_missing), "false",
+                "Restore although entries are missing in the backup. Their readers wait."),
+    BOOL_OPTION("ifEmpty", AT(only_if_empty), "false",
+                "If the directory has data, do nothing and exit with status 0."),
 };
-static const struct rt_option_table table = {
-    .name = "restore", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("restore", options);
 
 struct run {
     struct restore_flags flags;

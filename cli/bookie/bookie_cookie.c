@@ -161,11 +161,10 @@ static int run_cookie(struct bookie_tool *tool) {
 static const struct rt_option options[] = {
     BOOKIE_FLAGS_METADATA,
     BOOKIE_FLAGS_DISKS,
-    BOOKIE_FLAG_TEXT(
-        "file", file,
-        "File with the cookie that 'create' writes, in the format that 'generate' prints."),
+    TEXT_OPTION("file", BOOKIE_AT(file), "",
+                "File with the cookie that 'create' writes, in the format that 'generate' prints."),
 };
-static const struct rt_option_table table = BOOKIE_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("flags", options);
 
 const struct bookie_command bookie_command_cookie = {
     .cli = {.name = "cookie",

@@ -116,7 +116,7 @@ static int run_decommission(struct bookie_tool *tool) {
 }
 
 static const struct rt_option options[] = {BOOKIE_FLAGS_METADATA};
-static const struct rt_option_table table = BOOKIE_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("flags", options);
 
 const struct bookie_command bookie_command_decommission = {
     .cli =

@@ -166,22 +166,17 @@ static int run_drain(struct bookie_tool *tool) {
 static const struct rt_option options[] = {
     BOOKIE_FLAGS_METADATA,
     BOOKIE_FLAG_JSON,
-    BOOKIE_FLAG_BOOL("wait", wait,
-                     "Wait until no ledger needs the bookie, and print the progress."),
-    BOOKIE_FLAG_BOOL("status", status, "Only print how many ledgers the bookie has."),
-    BOOKIE_FLAG_BOOL("cancel", cancel,
-                     "End the drain. The bookie becomes writable; moved ledgers stay where they "
-                     "are."),
-    {.name = "minNumRacksPerWriteQuorum",
-     .type = RT_OPTION_INT,
-     BOOKIE_FLAG(racks_min),
-     .fallback = "2",
-     .min = 1,
-     .max = 1000,
-     .help =
-         "Refuse if the copies of an entry could then be in fewer racks. 1 allows every drain."},
+    BOOL_OPTION("wait", BOOKIE_AT(wait), "false",
+                "Wait until no ledger needs the bookie, and print the progress."),
+    BOOL_OPTION("status", BOOKIE_AT(status), "false",
+                "Only print how many ledgers the bookie has."),
+    BOOL_OPTION("cancel", BOOKIE_AT(cancel), "false",
+                "End the drain. The bookie becomes writable; moved ledgers stay where they are."),
+    INT_OPTION(
+        "minNumRacksPerWriteQuorum", BOOKIE_AT(racks_min), "2", 1, 1000,
+        "Refuse if the copies of an entry could then be in fewer racks. 1 allows every drain."),
 };
-static const struct rt_option_table table = BOOKIE_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("flags", options);
 
 const struct bookie_command bookie_command_drain = {
     .cli =

@@ -99,7 +99,7 @@ static int run_dump_journal(struct bookie_tool *tool) {
 }
 
 static const struct rt_option options[] = {BOOKIE_FLAGS_LOCAL, BOOKIE_FLAG_JSON};
-static const struct rt_option_table table = BOOKIE_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("flags", options);
 
 const struct bookie_command bookie_command_dump_journal = {
     .cli = {.name = "dump-journal",

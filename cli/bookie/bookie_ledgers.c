@@ -91,16 +91,17 @@ static int run_ledger(struct bookie_tool *tool) {
 
 static const struct rt_option ledgers_options[] = {
     BOOKIE_FLAGS_METADATA,
-    BOOKIE_FLAG_BOOL("metadata", metadata,
-                     "Also show the state, quorums and length of each ledger."),
-    BOOKIE_FLAG_TEXT("bookie", bookie, "List only ledgers with entries on this bookie."),
-    BOOKIE_FLAG_BOOL("local", local, "List the ledgers in the directories of a stopped bookie."),
+    BOOL_OPTION("metadata", BOOKIE_AT(metadata), "false",
+                "Also show the state, quorums and length of each ledger."),
+    TEXT_OPTION("bookie", BOOKIE_AT(bookie), "", "List only ledgers with entries on this bookie."),
+    BOOL_OPTION("local", BOOKIE_AT(local), "false",
+                "List the ledgers in the directories of a stopped bookie."),
     BOOKIE_FLAGS_DISKS,
     BOOKIE_FLAG_JSON,
 };
-static const struct rt_option_table ledgers_table = BOOKIE_TABLE(ledgers_options);
+static const struct rt_option_table ledgers_table = OPTION_TABLE("flags", ledgers_options);
 static const struct rt_option ledger_options[] = {BOOKIE_FLAGS_METADATA, BOOKIE_FLAG_JSON};
-static const struct rt_option_table ledger_table = BOOKIE_TABLE(ledger_options);
+static const struct rt_option_table ledger_table = OPTION_TABLE("flags", ledger_options);
 
 const struct bookie_command bookie_command_ledgers = {
     .cli = {.name = "ledgers",

@@ -172,7 +172,7 @@ static int run_rebuild(struct bookie_tool *tool) {
 }
 
 static const struct rt_option options[] = {BOOKIE_FLAGS_METADATA, BOOKIE_FLAGS_DISKS};
-static const struct rt_option_table table = BOOKIE_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("flags", options);
 
 const struct bookie_command bookie_command_rebuild_index = {
     .cli =

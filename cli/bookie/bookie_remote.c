@@ -73,28 +73,28 @@ static int run_accept_loss(struct bookie_tool *tool) {
     return ask(tool, "PUT", "/api/v1/bookie/state/accept_loss", "");
 }
 
-#define BOOKIE_FLAGS_HTTP                                                                         \
-    BOOKIE_FLAG_CONFIG, BOOKIE_FLAG_TEXT("url", url,                                              \
-                                         "HTTP address of the bookie, http://HOST:PORT. Without " \
-                                         "it this is httpServerPort on this computer.")
+#define BOOKIE_FLAGS_HTTP                                                                       \
+    BOOKIE_FLAG_CONFIG, TEXT_OPTION("url", BOOKIE_AT(url), "",                                  \
+                                    "HTTP address of the bookie, http://HOST:PORT. Without it " \
+                                    "this is httpServerPort on this computer.")
 
 static const struct rt_option read_only_options[] = {BOOKIE_FLAGS_HTTP};
-static const struct rt_option_table read_only_table = BOOKIE_TABLE(read_only_options);
+static const struct rt_option_table read_only_table = OPTION_TABLE("flags", read_only_options);
 static const struct rt_option gc_options[] = {
     BOOKIE_FLAGS_HTTP,
-    BOOKIE_FLAG_BOOL("status", status,
-                     "Show the current and past garbage collections instead of starting one."),
+    BOOL_OPTION("status", BOOKIE_AT(status), "false",
+                "Show the current and past garbage collections instead of starting one."),
 };
-static const struct rt_option_table gc_table = BOOKIE_TABLE(gc_options);
+static const struct rt_option_table gc_table = OPTION_TABLE("flags", gc_options);
 static const struct rt_option compact_options[] = {
     BOOKIE_FLAGS_HTTP,
-    BOOKIE_FLAG_BOOL("major", major, "Only the major compaction."),
-    BOOKIE_FLAG_BOOL("minor", minor, "Only the minor compaction."),
-    BOOKIE_FLAG_BOOL("suspend", suspend,
-                     "Start no further compactions until --resume or a restart of the bookie."),
-    BOOKIE_FLAG_BOOL("resume", resume, "Allow compactions again after --suspend."),
+    BOOL_OPTION("major", BOOKIE_AT(major), "false", "Only the major compaction."),
+    BOOL_OPTION("minor", BOOKIE_AT(minor), "false", "Only the minor compaction."),
+    BOOL_OPTION("suspend", BOOKIE_AT(suspend), "false",
+                "Start no further compactions until --resume or a restart of the bookie."),
+    BOOL_OPTION("resume", BOOKIE_AT(resume), "false", "Allow compactions again after --suspend."),
 };
-static const struct rt_option_table compact_table = BOOKIE_TABLE(compact_options);
+static const struct rt_option_table compact_table = OPTION_TABLE("flags", compact_options);
 
 const struct bookie_command bookie_command_read_only = {
     .cli = {.name = "readonly",

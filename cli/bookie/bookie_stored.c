@@ -158,10 +158,11 @@ static int run_entry(struct bookie_tool *tool) {
 
 static const struct rt_option options[] = {
     BOOKIE_FLAGS_LOCAL,
-    BOOKIE_FLAG_BOOL("raw", raw, "Write the bytes of the entry as the bookie received them."),
+    BOOL_OPTION("raw", BOOKIE_AT(raw), "false",
+                "Write the bytes of the entry as the bookie received them."),
     BOOKIE_FLAG_JSON,
 };
-static const struct rt_option_table table = BOOKIE_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("flags", options);
 
 const struct bookie_command bookie_command_entry = {
     .cli = {.name = "entry",

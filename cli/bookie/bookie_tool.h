@@ -11,6 +11,7 @@
 #include "bookie/server/protocol/shard_rule.h"
 #include "cli/shared/command.h"
 #include "cli/zk/zk_session.h"
+#include "runtime/config/option_rows.h"
 
 // All flags of all commands. Each command has an option table with the flags that it supports.
 struct bookie_flags {
@@ -23,44 +24,32 @@ struct bookie_flags {
     int64_t racks_min;
 };
 
-#define BOOKIE_FLAG(field) .offset = offsetof(struct bookie_flags, field)
-#define BOOKIE_FLAG_BOOL(key, field, text)                                              \
-    {                                                                                   \
-        .name = (key), .type = RT_OPTION_BOOL, BOOKIE_FLAG(field), .fallback = "false", \
-        .help = (text)                                                                  \
-    }
-#define BOOKIE_FLAG_TEXT(key, field, text) \
-    { .name = (key), .type = RT_OPTION_TEXT, BOOKIE_FLAG(field), .fallback = "", .help = (text) }
-#define BOOKIE_FLAG_JSON BOOKIE_FLAG_BOOL("json", json, "Print JSON, one object per line.")
-#define BOOKIE_FLAG_CONFIG             \
-    BOOKIE_FLAG_TEXT("config", config, \
-                     "bookkeeper.conf with the values of keys that are not given as flags.")
+#define BOOKIE_AT(member) offsetof(struct bookie_flags, member)
+#define BOOKIE_FLAG_JSON \
+    BOOL_OPTION("json", BOOKIE_AT(json), "false", "Print JSON, one object per line.")
+#define BOOKIE_FLAG_CONFIG                       \
+    TEXT_OPTION("config", BOOKIE_AT(config), "", \
+                "bookkeeper.conf with the values of keys that are not given as flags.")
 // Flags that say where the metadata is.
 #define BOOKIE_FLAGS_METADATA                                                                  \
     BOOKIE_FLAG_CONFIG,                                                                        \
-        BOOKIE_FLAG_TEXT("metadataServiceUri", metadata_uri,                                   \
-                         "Metadata service and path of the ledgers, such as "                  \
-                         "zk+hierarchical://localhost:2181/ledgers. Without it and --config, " \
-                         "the servers of the context are used."),                              \
-    {                                                                                          \
-        .name = "timeout", .type = RT_OPTION_DURATION, BOOKIE_FLAG(timeout_ms),                \
-        .fallback = "10000", .unit_ns = 1000000, .min = 100, .max = 3600000,                   \
-        .help = "Longest time to wait for a reply."                                            \
-    }
+        TEXT_OPTION("metadataServiceUri", BOOKIE_AT(metadata_uri), "",                         \
+                    "Metadata service and path of the ledgers, such as "                       \
+                    "zk+hierarchical://localhost:2181/ledgers. Without it and --config, the "  \
+                    "servers of the context are used."),                                       \
+        DURATION_OPTION("timeout", BOOKIE_AT(timeout_ms), "10000", RT_NS_PER_MS, 100, 3600000, \
+                        "Longest time to wait for a reply.")
 // Flags that say where the files of a bookie are.
-#define BOOKIE_FLAGS_DISKS                                                  \
-    BOOKIE_FLAG_TEXT("journalDirectories", journal_dirs,                    \
-                     "Journal directories of the bookie, with commas."),    \
-        BOOKIE_FLAG_TEXT("ledgerDirectories", ledger_dirs,                  \
-                         "Ledger directories of the bookie, with commas."), \
-        BOOKIE_FLAG_TEXT(                                                   \
-            "indexDirectories", index_dirs,                                 \
+#define BOOKIE_FLAGS_DISKS                                             \
+    TEXT_OPTION("journalDirectories", BOOKIE_AT(journal_dirs), "",     \
+                "Journal directories of the bookie, with commas."),    \
+        TEXT_OPTION("ledgerDirectories", BOOKIE_AT(ledger_dirs), "",   \
+                    "Ledger directories of the bookie, with commas."), \
+        TEXT_OPTION(                                                   \
+            "indexDirectories", BOOKIE_AT(index_dirs), "",             \
             "Index directory of the bookie. Without it this is the first ledger directory.")
 
 #define BOOKIE_FLAGS_LOCAL BOOKIE_FLAG_CONFIG, BOOKIE_FLAGS_DISKS
-
-#define BOOKIE_TABLE(of) \
-    { .name = "flags", .options = (of), .count = sizeof(of) / sizeof((of)[0]) }
 
 enum bookie_use {
     BOOKIE_USES_METADATA = 1 << 0,

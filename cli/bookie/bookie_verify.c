@@ -354,13 +354,13 @@ static int run_dump_extent(struct bookie_tool *tool) {
 }
 
 static const struct rt_option verify_options[] = {BOOKIE_FLAGS_LOCAL, BOOKIE_FLAG_JSON};
-static const struct rt_option_table verify_table = BOOKIE_TABLE(verify_options);
+static const struct rt_option_table verify_table = OPTION_TABLE("flags", verify_options);
 static const struct rt_option dump_options[] = {
     BOOKIE_FLAGS_LOCAL,
-    BOOKIE_FLAG_BOOL("entries", entries, "Also list the entries of each extent."),
+    BOOL_OPTION("entries", BOOKIE_AT(entries), "false", "Also list the entries of each extent."),
     BOOKIE_FLAG_JSON,
 };
-static const struct rt_option_table dump_table = BOOKIE_TABLE(dump_options);
+static const struct rt_option_table dump_table = OPTION_TABLE("flags", dump_options);
 
 const struct bookie_command bookie_command_verify = {
     .cli = {.name = "verify",

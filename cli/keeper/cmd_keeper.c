@@ -9,6 +9,7 @@
 #include "cli/keeper/keeper_tier.h"
 #include "cli/servers/serving.h"
 #include "cli/shared/command.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/file.h"
 #include "runtime/latch.h"
 #include "runtime/log.h"
@@ -18,76 +19,55 @@ static const char command_name[] = "keeper";
 
 enum { WAITING_MS = 1000, ACTIVE_MS = 100, INTERVAL_MAX_S = 60 };  // between two rounds
 
-#define TEXT(key, field, standard, text)                                                         \
-    {                                                                                            \
-        .name = (key), .type = RT_OPTION_TEXT, .offset = offsetof(struct keeper_options, field), \
-        .fallback = (standard), .help = (text)                                                   \
-    }
-
-#define NUMBER(key, field, standard, least, largest, text)                                      \
-    {                                                                                           \
-        .name = (key), .type = RT_OPTION_INT, .offset = offsetof(struct keeper_options, field), \
-        .fallback = (standard), .min = (least), .max = (largest), .help = (text)                \
-    }
+#define AT(member) offsetof(struct keeper_options, member)
 
 static const struct rt_option options[] = {
-    TEXT("bookies", bookies, "", "StatefulSet of the bookies. Without it, they are left alone."),
-    TEXT("metadata", metadata, "",
-         "StatefulSet of the metadata servers. Without it, they are left alone."),
-    TEXT("metadataServiceUri", metadata_uri, "zk+hierarchical://localhost:2181/ledgers",
-         "Metadata service and path of the ledgers, as in bookkeeper.conf."),
-    TEXT("metadataAdmin", metadata_admin, "localhost:8080",
-         "host:port for HTTP of any metadata server."),
-    TEXT("metadataAddress", metadata_address, "POD:2888:3888;2181",
-         "Server line of a new metadata server. POD stands for the name of its pod."),
-    TEXT("metadataTokenFile", metadata_token, "",
-         "File with the token that the metadata servers have in geminga.adminTokenFile."),
-    TEXT("metadataTokenSecret", metadata_secret, "",
-         "Secret that this file comes from. If it is empty, the keeper makes its key 'token'."),
-    TEXT("namespace", namespace, "", "Namespace of the StatefulSets. The default is the own one."),
-    TEXT("apiServer", api_server, "",
-         "host:port of the API of Kubernetes. The default is the cluster of this pod."),
-    TEXT("accountDir", account_dir, KEEPER_ACCOUNT_DIR,
-         "Folder with the files token and ca.crt of the service account."),
-    {.name = "racksFromZones",
-     .type = RT_OPTION_BOOL,
-     .offset = offsetof(struct keeper_options, sets_racks),
-     .fallback = "true",
-     .help = "Set the rack of each bookie and broker to the zone of its node."},
-    TEXT("brokerPods", broker_pods, "",
-         "Label selector of the brokers' pods. Without it, brokers get no racks."),
-    TEXT("brokerDomain", broker_domain, "",
-         "What follows the pod's name and a dot in the advertised address of a broker."),
-    NUMBER("bookiesMin", bookies_least, "3", 1, KEEPER_SERVERS_MAX,
-           "Least number of bookies when it follows the use of their disks."),
-    NUMBER("bookiesMax", bookies_most, "0", 0, KEEPER_SERVERS_MAX,
-           "Largest number of bookies when it follows the use of their disks. 0: it is the one in "
-           "geminga.io/replicas."),
-    NUMBER("diskUsageHigh", disk_high_percent, "80", 1, 100,
-           "Add a bookie if fewer than bookiesMin use less than this percentage of their disks."),
-    NUMBER("diskUsageLow", disk_low_percent, "40", 0, 100,
-           "Remove a bookie if all disks are used less than this percentage, and still are without "
-           "that bookie."),
-    NUMBER("bookieHttpPort", bookie_http_port, "8000", 1, 65535, "Port for HTTP of the bookies."),
-    {.name = "diskUsageDelay",
-     .type = RT_OPTION_DURATION,
-     .offset = offsetof(struct keeper_options, disk_delay_s),
-     .fallback = "600",
-     .unit_ns = 1000000000,
-     .min = 0,
-     .max = 86400,
-     .help = "Seconds for which disks must ask for another number of bookies."},
-    {.name = "interval",
-     .type = RT_OPTION_DURATION,
-     .offset = offsetof(struct keeper_options, interval_ms),
-     .fallback = "5000",
-     .unit_ns = 1000000,
-     .min = 100,
-     .max = 3600000,
-     .help = "Milliseconds between two rounds while nothing is to be done."},
+    TEXT_OPTION("bookies", AT(bookies), "",
+                "StatefulSet of the bookies. Without it, they are left alone."),
+    TEXT_OPTION("metadata", AT(metadata), "",
+                "StatefulSet of the metadata servers. Without it, they are left alone."),
+    TEXT_OPTION("metadataServiceUri", AT(metadata_uri), "zk+hierarchical://localhost:2181/ledgers",
+                "Metadata service and path of the ledgers, as in bookkeeper.conf."),
+    TEXT_OPTION("metadataAdmin", AT(metadata_admin), "localhost:8080",
+                "host:port for HTTP of any metadata server."),
+    TEXT_OPTION("metadataAddress", AT(metadata_address), "POD:2888:3888;2181",
+                "Server line of a new metadata server. POD stands for the name of its pod."),
+    TEXT_OPTION("metadataTokenFile", AT(metadata_token), "",
+                "File with the token that the metadata servers have in geminga.adminTokenFile."),
+    TEXT_OPTION(
+        "metadataTokenSecret", AT(metadata_secret), "",
+        "Secret that this file comes from. If it is empty, the keeper makes its key 'token'."),
+    TEXT_OPTION("namespace", AT(namespace), "",
+                "Namespace of the StatefulSets. The default is the own one."),
+    TEXT_OPTION("apiServer", AT(api_server), "",
+                "host:port of the API of Kubernetes. The default is the cluster of this pod."),
+    TEXT_OPTION("accountDir", AT(account_dir), KEEPER_ACCOUNT_DIR,
+                "Folder with the files token and ca.crt of the service account."),
+    BOOL_OPTION("racksFromZones", AT(sets_racks), "true",
+                "Set the rack of each bookie and broker to the zone of its node."),
+    TEXT_OPTION("brokerPods", AT(broker_pods), "",
+                "Label selector of the brokers' pods. Without it, brokers get no racks."),
+    TEXT_OPTION("brokerDomain", AT(broker_domain), "",
+                "What follows the pod's name and a dot in the advertised address of a broker."),
+    INT_OPTION("bookiesMin", AT(bookies_least), "3", 1, KEEPER_SERVERS_MAX,
+               "Least number of bookies when it follows the use of their disks."),
+    INT_OPTION("bookiesMax", AT(bookies_most), "0", 0, KEEPER_SERVERS_MAX,
+               "Largest number of bookies when it follows the use of their disks. 0: it is the one "
+               "in geminga.io/replicas."),
+    INT_OPTION(
+        "diskUsageHigh", AT(disk_high_percent), "80", 1, 100,
+        "Add a bookie if fewer than bookiesMin use less than this percentage of their disks."),
+    INT_OPTION("diskUsageLow", AT(disk_low_percent), "40", 0, 100,
+               "Remove a bookie if all disks are used less than this percentage, and still are "
+               "without that bookie."),
+    INT_OPTION("bookieHttpPort", AT(bookie_http_port), "8000", 1, 65535,
+               "Port for HTTP of the bookies."),
+    DURATION_OPTION("diskUsageDelay", AT(disk_delay_s), "600", RT_NS_PER_S, 0, 86400,
+                    "Seconds for which disks must ask for another number of bookies."),
+    DURATION_OPTION("interval", AT(interval_ms), "5000", RT_NS_PER_MS, 100, 3600000,
+                    "Milliseconds between two rounds while nothing is to be done."),
 };
-static const struct rt_option_table table = {
-    .name = "keeper", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("keeper", options);
 
 struct process {
     struct keeper_options options;

@@ -6,6 +6,7 @@
 #include "cli/keeper/keeper_api.h"
 #include "cli/shared/pulsar_run.h"
 #include "k8s/keeper/objects.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/log.h"
 #include "runtime/real/real.h"
 #include "runtime/text/base64.h"
@@ -16,23 +17,19 @@ struct secret_options {
     char *name, *namespace, *printed_key, *api_server, *account_dir;
 };
 
-#define TEXT(key, field, standard, text)                                                         \
-    {                                                                                            \
-        .name = (key), .type = RT_OPTION_TEXT, .offset = offsetof(struct secret_options, field), \
-        .fallback = (standard), .help = (text)                                                   \
-    }
+#define AT(member) offsetof(struct secret_options, member)
 
 static const struct rt_option options[] = {
-    TEXT("name", name, "", "Name of the secret."),
-    TEXT("namespace", namespace, "", "Namespace of the secret."),
-    TEXT("print", printed_key, "", "Key whose value in the secret goes to stdout afterwards."),
-    TEXT("apiServer", api_server, "",
-         "host:port of the API of Kubernetes. The default is the cluster of this pod."),
-    TEXT("accountDir", account_dir, KEEPER_ACCOUNT_DIR,
-         "Folder with the files token and ca.crt of the service account."),
+    TEXT_OPTION("name", AT(name), "", "Name of the secret."),
+    TEXT_OPTION("namespace", AT(namespace), "", "Namespace of the secret."),
+    TEXT_OPTION("print", AT(printed_key), "",
+                "Key whose value in the secret goes to stdout afterwards."),
+    TEXT_OPTION("apiServer", AT(api_server), "",
+                "host:port of the API of Kubernetes. The default is the cluster of this pod."),
+    TEXT_OPTION("accountDir", AT(account_dir), KEEPER_ACCOUNT_DIR,
+                "Folder with the files token and ca.crt of the service account."),
 };
-static const struct rt_option_table table = {
-    .name = "keeper", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("keeper", options);
 
 // Returns the data of a secret, or NULL after printing an error.
 static json_t *files_read(const char *const *paths, size_t count) {

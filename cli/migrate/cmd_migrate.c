@@ -5,6 +5,7 @@
 #include "cli/migrate/plan.h"
 #include "cli/migrate/schemas.h"
 #include "cli/shared/pulsar_run.h"
+#include "runtime/config/option_rows.h"
 
 static const char command_name[] = "migrate plan";
 
@@ -14,30 +15,22 @@ struct plan_config {
     bool json;
 };
 
-#define TEXT_OPTION(label, member, text)                                                         \
-    {                                                                                            \
-        .name = (label), .type = RT_OPTION_TEXT, .offset = offsetof(struct plan_config, member), \
-        .fallback = "", .help = (text)                                                           \
-    }
+#define AT(member) offsetof(struct plan_config, member)
 
 static const struct rt_option options[] = {
-    TEXT_OPTION("confDir", folder,
+    TEXT_OPTION("confDir", AT(folder), "",
                 "Pulsar's folder conf, with broker.conf, bookkeeper.conf and zookeeper.conf."),
-    TEXT_OPTION("brokerConf", files[PLAN_BROKER], "broker.conf of the cluster."),
-    TEXT_OPTION("bookieConf", files[PLAN_BOOKIE], "bookkeeper.conf of the cluster."),
-    TEXT_OPTION("zookeeperConf", files[PLAN_METADATA], "zookeeper.conf or zoo.cfg of the cluster."),
-    TEXT_OPTION("proxyConf", files[PLAN_PROXY], "proxy.conf, if the cluster has a proxy."),
-    TEXT_OPTION("metadataStoreUrl", metadata_url,
+    TEXT_OPTION("brokerConf", AT(files[PLAN_BROKER]), "", "broker.conf of the cluster."),
+    TEXT_OPTION("bookieConf", AT(files[PLAN_BOOKIE]), "", "bookkeeper.conf of the cluster."),
+    TEXT_OPTION("zookeeperConf", AT(files[PLAN_METADATA]), "",
+                "zookeeper.conf or zoo.cfg of the cluster."),
+    TEXT_OPTION("proxyConf", AT(files[PLAN_PROXY]), "", "proxy.conf, if the cluster has a proxy."),
+    TEXT_OPTION("metadataStoreUrl", AT(metadata_url), "",
                 "ZooKeeper as HOST:PORT/PATH, if this computer cannot reach the address that the "
                 "broker names."),
-    {.name = "json",
-     .type = RT_OPTION_BOOL,
-     .offset = offsetof(struct plan_config, json),
-     .fallback = "false",
-     .help = "Print one JSON object instead of the text."},
+    BOOL_OPTION("json", AT(json), "false", "Print one JSON object instead of the text."),
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = {
-    .name = "migrate plan", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("migrate plan", options);
 
 // Does not pick up proxy.conf by default, since Pulsar's folder has one even in clusters without a
 // proxy.

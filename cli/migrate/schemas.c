@@ -7,6 +7,7 @@
 #include "cli/admin/admin_session.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/arena.h"
+#include "runtime/config/option_rows.h"
 
 static const char command_name[] = "migrate schemas";
 
@@ -17,29 +18,24 @@ struct copy_config {
     bool keeps_importing;
 };
 
-#define TEXT_OPTION(label, member, text)                                                         \
-    {                                                                                            \
-        .name = (label), .type = RT_OPTION_TEXT, .offset = offsetof(struct copy_config, member), \
-        .fallback = "", .help = (text)                                                           \
-    }
+#define AT(member) offsetof(struct copy_config, member)
 
 static const struct rt_option options[] = {
-    TEXT_OPTION("from", from.url, "URL of the registry to copy, such as http://old:8081."),
-    TEXT_OPTION("fromUser", from.user, "User, or API key, at that registry."),
-    TEXT_OPTION("fromPasswordFile", from.password_file, "File with that user's password."),
-    TEXT_OPTION("fromCaFile", from.ca_file, "File with the CA certificates of that registry."),
-    TEXT_OPTION("to", to.url, "URL of Geminga's registry, such as http://broker:8081."),
-    TEXT_OPTION("toUser", to.user, "User at Geminga, who administers the namespace."),
-    TEXT_OPTION("toPasswordFile", to.password_file, "File with that user's password, or a token."),
-    TEXT_OPTION("toCaFile", to.ca_file, "File with the CA certificates of Geminga."),
-    {.name = "keepImporting",
-     .type = RT_OPTION_BOOL,
-     .offset = offsetof(struct copy_config, keeps_importing),
-     .fallback = "false",
-     .help = "Leave Geminga's registry in the mode IMPORT, because the other one is still in use."},
+    TEXT_OPTION("from", AT(from.url), "", "URL of the registry to copy, such as http://old:8081."),
+    TEXT_OPTION("fromUser", AT(from.user), "", "User, or API key, at that registry."),
+    TEXT_OPTION("fromPasswordFile", AT(from.password_file), "", "File with that user's password."),
+    TEXT_OPTION("fromCaFile", AT(from.ca_file), "",
+                "File with the CA certificates of that registry."),
+    TEXT_OPTION("to", AT(to.url), "", "URL of Geminga's registry, such as http://broker:8081."),
+    TEXT_OPTION("toUser", AT(to.user), "", "User at Geminga, who administers the namespace."),
+    TEXT_OPTION("toPasswordFile", AT(to.password_file), "",
+                "File with that user's password, or a token."),
+    TEXT_OPTION("toCaFile", AT(to.ca_file), "", "File with the CA certificates of Geminga."),
+    BOOL_OPTION(
+        "keepImporting", AT(keeps_importing), "false",
+        "Leave Geminga's registry in the mode IMPORT, because the other one is still in use."),
 };
-static const struct rt_option_table table = {
-    .name = "migrate schemas", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("migrate schemas", options);
 
 struct copy {
     struct admin_session session;

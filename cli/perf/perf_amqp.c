@@ -3,78 +3,60 @@
 
 #include "cli/perf/amqp_run.h"
 #include "cli/shared/password.h"
+#include "runtime/config/option_rows.h"
 
 enum { CLIENTS_MAX = 10000, OUTSTANDING_MAX = 10000000, BODY_SIZE_MAX = 16 << 20 };
 
 #define AT(member) offsetof(struct perf_amqp_config, member)
 static const struct rt_option options[] = {
-    {.name = "amqpUrl",
-     PERF_TEXT(AT(url), "amqp://localhost:5672"),
-     .help = "-u: amqp://HOST:PORT, or amqps://HOST:PORT for TLS."},
-    {.name = "vhost", PERF_TEXT(AT(vhost), "/"), .help = "Virtual host of all clients."},
-    {.name = "publishers",
-     PERF_NUMBER(AT(publishers), "1", 0, CLIENTS_MAX),
-     .help = "Number of connections that publish persistent messages with confirms."},
-    {.name = "consumers",
-     PERF_NUMBER(AT(consumers), "1", 0, CLIENTS_MAX),
-     .help = "Number of connections that consume. With publishers they take as many messages as "
-             "are published, so a backlog keeps its length."},
-    {.name = "queues",
-     PERF_NUMBER(AT(queues), "1", 1, CLIENTS_MAX),
-     .help = "Publishers and consumers are dealt to this many queues, which stay on the server."},
-    {.name = "prefix", PERF_TEXT(AT(prefix), "perf"), .help = "Start of the queues' names."},
-    {.name = "queueType", PERF_TEXT(AT(queue_type), "quorum"), .help = "Value of x-queue-type."},
-    {.name = "size",
-     .type = RT_OPTION_SIZE,
-     .offset = AT(size),
-     .fallback = "1024",
-     .min = sizeof(struct perf_amqp_stamp),
-     .max = BODY_SIZE_MAX,
-     .help = "-s: size of a body. It is random, except for its number and time."},
-    {.name = "rate",
-     PERF_NUMBER(AT(rate), "100", 0, INT32_MAX),
-     .help = "-r: number of messages per second in traffic, over all publishers. 0 is no limit. "
-             "Latencies count from the time at which a message is due."},
-    {.name = "maxOutstanding",
-     PERF_NUMBER(AT(window), "1000", 1, OUTSTANDING_MAX),
-     .help = "-o: maximum number of unconfirmed messages per publisher."},
-    {.name = "prefetch",
-     PERF_NUMBER(AT(prefetch), "1000", 0, UINT16_MAX),
-     .help = "Maximum number of unacknowledged messages per consumer. 0 is no limit."},
-    {.name = "multiAck",
-     PERF_SWITCH(AT(multi_ack)),
-     .help = "Send one acknowledgement for all messages that arrive together."},
-    {.name = "maxAhead",
-     PERF_NUMBER(AT(ahead), "0", 0, INT32_MAX),
-     .help = "Maximum number of messages that a queue's publishers are ahead of its consumers. 0 "
-             "is no limit."},
-    {.name = "numMessages",
-     PERF_NUMBER(AT(messages), "0", 0, INT32_MAX),
-     .help = "-m: number of messages after which the test ends. 0 is no limit."},
-    {.name = "testDuration",
-     PERF_SECONDS(AT(duration_s), "0", 0, UINT32_MAX),
-     .help = "-time: how long the test runs after all clients have connected. 0 is no limit."},
-    {.name = "timeout",
-     PERF_SECONDS(AT(timeout_s), "30", 1, UINT32_MAX),
-     .help =
-         "Time without progress after which the test ends, and missing messages count as lost."},
-    {.name = "username", PERF_TEXT(AT(user), "guest"), .help = "User name of all clients."},
-    {.name = "user", PERF_TEXT(AT(login), ""), .help = PULSAR_USER_HELP},
-    {.name = "passwordFile", PERF_TEXT(AT(password_file), ""), .help = PULSAR_PASSWORD_FILE_HELP},
-    {.name = "password",
-     PERF_TEXT(AT(password), "guest"),
-     .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
-    {.name = "tlsTrustCertsFilePath",
-     .also = "trustCertFile",
-     PERF_TEXT(AT(ca_file), "/etc/ssl/certs/ca-certificates.crt"),
-     .help = "File with the CA certificates that the server's certificate is checked against."},
-    {.name = "reportInterval",
-     PERF_SECONDS(AT(report_s), "10", 1, UINT32_MAX),
-     .help = "Time between two reports. Each has the totals so far."},
-    {.name = "json", PERF_SWITCH(AT(json)), .help = "Print each report as a JSON object."},
+    TEXT_OPTION("amqpUrl", AT(url), "amqp://localhost:5672",
+                "-u: amqp://HOST:PORT, or amqps://HOST:PORT for TLS."),
+    TEXT_OPTION("vhost", AT(vhost), "/", "Virtual host of all clients."),
+    INT_OPTION("publishers", AT(publishers), "1", 0, CLIENTS_MAX,
+               "Number of connections that publish persistent messages with confirms."),
+    INT_OPTION("consumers", AT(consumers), "1", 0, CLIENTS_MAX,
+               "Number of connections that consume. With publishers they take as many messages as "
+               "are published, so a backlog keeps its length."),
+    INT_OPTION("queues", AT(queues), "1", 1, CLIENTS_MAX,
+               "Publishers and consumers are dealt to this many queues, which stay on the server."),
+    TEXT_OPTION("prefix", AT(prefix), "perf", "Start of the queues' names."),
+    TEXT_OPTION("queueType", AT(queue_type), "quorum", "Value of x-queue-type."),
+    SIZE_OPTION("size", AT(size), "1024", sizeof(struct perf_amqp_stamp), BODY_SIZE_MAX,
+                "-s: size of a body. It is random, except for its number and time."),
+    INT_OPTION("rate", AT(rate), "100", 0, INT32_MAX,
+               "-r: number of messages per second in traffic, over all publishers. 0 is no limit. "
+               "Latencies count from the time at which a message is due."),
+    INT_OPTION("maxOutstanding", AT(window), "1000", 1, OUTSTANDING_MAX,
+               "-o: maximum number of unconfirmed messages per publisher."),
+    INT_OPTION("prefetch", AT(prefetch), "1000", 0, UINT16_MAX,
+               "Maximum number of unacknowledged messages per consumer. 0 is no limit."),
+    BOOL_OPTION("multiAck", AT(multi_ack), "false",
+                "Send one acknowledgement for all messages that arrive together."),
+    INT_OPTION("maxAhead", AT(ahead), "0", 0, INT32_MAX,
+               "Maximum number of messages that a queue's publishers are ahead of its consumers. 0 "
+               "is no limit."),
+    INT_OPTION("numMessages", AT(messages), "0", 0, INT32_MAX,
+               "-m: number of messages after which the test ends. 0 is no limit."),
+    DURATION_OPTION(
+        "testDuration", AT(duration_s), "0", RT_NS_PER_S, 0, UINT32_MAX,
+        "-time: how long the test runs after all clients have connected. 0 is no limit."),
+    DURATION_OPTION(
+        "timeout", AT(timeout_s), "30", RT_NS_PER_S, 1, UINT32_MAX,
+        "Time without progress after which the test ends, and missing messages count as lost."),
+    TEXT_OPTION("username", AT(user), "guest", "User name of all clients."),
+    TEXT_OPTION("user", AT(login), "", PULSAR_USER_HELP),
+    TEXT_OPTION("passwordFile", AT(password_file), "", PULSAR_PASSWORD_FILE_HELP),
+    TEXT_OPTION(
+        "password", AT(password), "guest",
+        "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."),
+    TEXT_OPTION("tlsTrustCertsFilePath", AT(ca_file), "/etc/ssl/certs/ca-certificates.crt",
+                "File with the CA certificates that the server's certificate is checked against.",
+                .also = "trustCertFile"),
+    DURATION_OPTION("reportInterval", AT(report_s), "10", RT_NS_PER_S, 1, UINT32_MAX,
+                    "Time between two reports. Each has the totals so far."),
+    BOOL_OPTION("json", AT(json), "false", "Print each report as a JSON object."),
 };
-static const struct rt_option_table table = {
-    .name = "perf amqp", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("perf amqp", options);
 
 static const struct pulsar_short shorts[] = {
     {"-u", "--amqp-url"},

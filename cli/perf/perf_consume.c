@@ -8,6 +8,7 @@
 #include "cli/perf/perf_stats.h"
 #include "cli/perf/perf_topics.h"
 #include "cli/shared/pulsar_run.h"
+#include "runtime/config/option_rows.h"
 
 struct consume_config {
     struct pulsar_access access;
@@ -23,123 +24,70 @@ enum { TICK_MS = 10, SUBSCRIPTIONS_MAX = 10000 };
 static const char *const types[] = {"Exclusive", "Shared", "Failover", "Key_Shared", NULL};
 static const char *const positions[] = {"Latest", "Earliest", NULL};
 
-#define AT(member) .offset = offsetof(struct consume_config, member)
-#define NUMBER(member, preset, low) \
-    .type = RT_OPTION_INT, AT(member), .fallback = preset, .min = low, .max = INT64_MAX
-#define TIME(member, preset, unit)                                                       \
-    .type = RT_OPTION_DURATION, AT(member), .fallback = preset, .max = INT64_C(1) << 40, \
-    .unit_ns = unit
+#define AT(member) offsetof(struct consume_config, member)
 #define SHARED_OPTIONS                                                                             \
-    {.name = "numTopics",                                                                          \
-     NUMBER(topics, "1", 1),                                                                       \
-     .help =                                                                                       \
-         "-t: number of topics. If there are several, their names are TOPIC-0, TOPIC-1 and so "    \
-         "on."},                                                                                   \
-        {.name = "rate",                                                                           \
-         NUMBER(rate, "0", 0),                                                                     \
-         .help = "-r: maximum number of messages per second, over all topics. 0 is no limit."},    \
-        {.name = "receiverQueueSize",                                                              \
-         NUMBER(queue, "1000", 1),                                                                 \
-         .help = "-q: number of messages that are prefetched from each topic."},                   \
-        {.name = "testDuration",                                                                   \
-         TIME(duration_s, "0", RT_NS_PER_S),                                                       \
-         .help = "-time: duration of the test. 0 is no limit."},                                   \
-        {.name = "reportInterval",                                                                 \
-         TIME(report_s, "10", RT_NS_PER_S),                                                        \
-         .help = "Time between two reports. On a terminal it is one second, except with --json."}, \
-        {.name = "histogramFile",                                                                  \
-         .type = RT_OPTION_TEXT,                                                                   \
-         AT(histogram),                                                                            \
-         .fallback = "",                                                                           \
-         .help =                                                                                   \
-             "File for the distribution of latencies, in the format of HdrHistogram's plotter."},  \
-    {                                                                                              \
-        .name = "json", .type = RT_OPTION_BOOL, AT(json), .fallback = "false",                     \
-        .help = "Print each report as a JSON object."                                              \
-    }
+    INT_OPTION("numTopics", AT(topics), "1", 1, INT64_MAX,                                         \
+               "-t: number of topics. If there are several, their names are TOPIC-0, TOPIC-1 and " \
+               "so on."),                                                                          \
+        INT_OPTION("rate", AT(rate), "0", 0, INT64_MAX,                                            \
+                   "-r: maximum number of messages per second, over all topics. 0 is no limit."),  \
+        INT_OPTION("receiverQueueSize", AT(queue), "1000", 1, INT64_MAX,                           \
+                   "-q: number of messages that are prefetched from each topic."),                 \
+        DURATION_OPTION("testDuration", AT(duration_s), "0", RT_NS_PER_S, 0, PERF_DURATION_MAX,    \
+                        "-time: duration of the test. 0 is no limit."),                            \
+        DURATION_OPTION(                                                                           \
+            "reportInterval", AT(report_s), "10", RT_NS_PER_S, 0, PERF_DURATION_MAX,               \
+            "Time between two reports. On a terminal it is one second, except with --json."),      \
+        TEXT_OPTION(                                                                               \
+            "histogramFile", AT(histogram), "",                                                    \
+            "File for the distribution of latencies, in the format of HdrHistogram's plotter."),   \
+        BOOL_OPTION("json", AT(json), "false", "Print each report as a JSON object.")
 
 static const struct rt_option consume_options[] = {
-    {.name = "subscriptions",
-     .type = RT_OPTION_TEXT,
-     AT(subscriptions),
-     .fallback = "sub",
-     .help =
-         "-ss: names of the subscriptions, with commas, or one name that all of them start with."},
-    {.name = "numSubscriptions",
-     NUMBER(subscription_count, "1", 1),
-     .help = "-ns: number of subscriptions per topic."},
-    {.name = "numConsumers",
-     NUMBER(consumers, "1", 1),
-     .help = "-n: number of consumers per subscription."},
-    {.name = "subscriptionType",
-     .type = RT_OPTION_CHOICE,
-     AT(type),
-     .fallback = "Exclusive",
-     .choices = types,
-     .help = "-st: type of the subscriptions. Exclusive allows only one consumer."},
-    {.name = "subscriptionPosition",
-     .type = RT_OPTION_CHOICE,
-     AT(position),
-     .fallback = "Latest",
-     .choices = positions,
-     .help = "-sp: position at which a new subscription starts."},
-    {.name = "receiverQueueSizeAcrossPartitions",
-     NUMBER(queue_all, "50000", 1),
-     .help = "-p: number of messages that are prefetched from all partitions of a topic together."},
-    {.name = "acksDelayMillis",
-     TIME(ack_delay_ms, "100", RT_NS_PER_MS),
-     .help = "Time for which acknowledgements are collected before they are sent."},
-    {.name = "batchIndexAck",
-     .type = RT_OPTION_BOOL,
-     AT(acks_within_batches),
-     .fallback = "false",
-     .help = "Acknowledge each message of a batch on its own instead of the whole batch."},
-    {.name = "replicated",
-     .type = RT_OPTION_BOOL,
-     AT(replicated),
-     .fallback = "false",
-     .help = "-rs: mark the subscriptions as replicated to other clusters."},
-    {.name = "numMessages",
-     NUMBER(messages, "0", 0),
-     .help = "-m: number of messages after which the test ends. 0 is no limit."},
-    {.name = "checkSequence",
-     .type = RT_OPTION_BOOL,
-     AT(checks_sequence),
-     .fallback = "false",
-     .help = "Count a message as a failure if its subscription has got it before, or out of order. "
-             "The messages of each topic must come from one producer that began with an empty "
-             "topic. With Key_Shared the order of each key is checked, see 'perf produce "
-             "--num-keys'."},
+    TEXT_OPTION(
+        "subscriptions", AT(subscriptions), "sub",
+        "-ss: names of the subscriptions, with commas, or one name that all of them start with."),
+    INT_OPTION("numSubscriptions", AT(subscription_count), "1", 1, INT64_MAX,
+               "-ns: number of subscriptions per topic."),
+    INT_OPTION("numConsumers", AT(consumers), "1", 1, INT64_MAX,
+               "-n: number of consumers per subscription."),
+    CHOICE_OPTION("subscriptionType", AT(type), "Exclusive", types,
+                  "-st: type of the subscriptions. Exclusive allows only one consumer."),
+    CHOICE_OPTION("subscriptionPosition", AT(position), "Latest", positions,
+                  "-sp: position at which a new subscription starts."),
+    INT_OPTION(
+        "receiverQueueSizeAcrossPartitions", AT(queue_all), "50000", 1, INT64_MAX,
+        "-p: number of messages that are prefetched from all partitions of a topic together."),
+    DURATION_OPTION("acksDelayMillis", AT(ack_delay_ms), "100", RT_NS_PER_MS, 0, PERF_DURATION_MAX,
+                    "Time for which acknowledgements are collected before they are sent."),
+    BOOL_OPTION("batchIndexAck", AT(acks_within_batches), "false",
+                "Acknowledge each message of a batch on its own instead of the whole batch."),
+    BOOL_OPTION("replicated", AT(replicated), "false",
+                "-rs: mark the subscriptions as replicated to other clusters."),
+    INT_OPTION("numMessages", AT(messages), "0", 0, INT64_MAX,
+               "-m: number of messages after which the test ends. 0 is no limit."),
+    BOOL_OPTION(
+        "checkSequence", AT(checks_sequence), "false",
+        "Count a message as a failure if its subscription has got it before, or out of order. The "
+        "messages of each topic must come from one producer that began with an empty topic. With "
+        "Key_Shared the order of each key is checked, see 'perf produce --num-keys'."),
     SHARED_OPTIONS,
     PULSAR_ACCESS_OPTIONS,
 };
-static const struct rt_option_table consume_table = {
-    .name = "perf consume",
-    .options = consume_options,
-    .count = sizeof(consume_options) / sizeof(consume_options[0])};
+static const struct rt_option_table consume_table = OPTION_TABLE("perf consume", consume_options);
 
 static const struct rt_option read_options[] = {
-    {.name = "startMessageId",
-     .type = RT_OPTION_TEXT,
-     AT(start),
-     .fallback = "earliest",
-     .help = "-m: start position: earliest, latest or the message LEDGER:ENTRY."},
-    {.name = "numMessages",
-     NUMBER(messages, "0", 0),
-     .help = "-n: number of messages after which the test ends. 0 is no limit."},
-    {.name = "checkSequence",
-     .type = RT_OPTION_BOOL,
-     AT(checks_sequence),
-     .fallback = "false",
-     .help = "Count a message as a failure unless it follows the one before. The messages of each "
-             "topic must come from one producer that began with an empty topic."},
+    TEXT_OPTION("startMessageId", AT(start), "earliest",
+                "-m: start position: earliest, latest or the message LEDGER:ENTRY."),
+    INT_OPTION("numMessages", AT(messages), "0", 0, INT64_MAX,
+               "-n: number of messages after which the test ends. 0 is no limit."),
+    BOOL_OPTION("checkSequence", AT(checks_sequence), "false",
+                "Count a message as a failure unless it follows the one before. The messages of "
+                "each topic must come from one producer that began with an empty topic."),
     SHARED_OPTIONS,
     PULSAR_ACCESS_OPTIONS,
 };
-static const struct rt_option_table read_table = {
-    .name = "perf read",
-    .options = read_options,
-    .count = sizeof(read_options) / sizeof(read_options[0])};
+static const struct rt_option_table read_table = OPTION_TABLE("perf read", read_options);
 
 static const struct pulsar_short consume_shorts[] = {
     {"-t", "--num-topics"},

@@ -1,19 +1,10 @@
-// What `perf mqtt` and `perf amqp` share: a machine with one loop, flags, meters and reports.
+// What `perf mqtt` and `perf amqp` share: a machine with one loop, meters and reports.
 #ifndef GEMINGA_CLI_PERF_PERF_LOAD_H
 #define GEMINGA_CLI_PERF_PERF_LOAD_H
 
 #include "cli/perf/perf_stats.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/latch.h"
-
-// Members of a struct rt_option.
-#define PERF_TEXT(at, preset) .type = RT_OPTION_TEXT, .offset = (at), .fallback = (preset)
-#define PERF_SWITCH(at) .type = RT_OPTION_BOOL, .offset = (at), .fallback = "false"
-#define PERF_NUMBER(at, preset, low, high) \
-    .type = RT_OPTION_INT, .offset = (at), .fallback = (preset), .min = (low), .max = (high)
-#define PERF_SECONDS(at, preset, low, high)                                                        \
-    .type = RT_OPTION_DURATION, .offset = (at), .fallback = (preset), .min = (low), .max = (high), \
-    .unit_ns = RT_NS_PER_S
 
 struct perf_load {
     // Set by the command. Both functions run on the loop, `stop` for each signal.

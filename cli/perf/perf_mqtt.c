@@ -5,6 +5,7 @@
 #include "cli/shared/password.h"
 #include "cli/shared/pulsar_run.h"
 #include "proto/mqtt/names.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/ip.h"
 
 enum {
@@ -20,109 +21,76 @@ static const struct perf_mqtt_scenario *const scenarios[] = {
 
 #define AT(member) offsetof(struct perf_mqtt_config, member)
 static const struct rt_option options[] = {
-    {.name = "mqttUrl",
-     PERF_TEXT(AT(servers), "mqtt://localhost:1883"),
-     .help = "-u: mqtt://HOST:PORT, or mqtt+ssl://HOST:PORT for TLS. Clients are spread over "
-             "several addresses with commas between them."},
-    {.name = "protocol",
-     .type = RT_OPTION_CHOICE,
-     .offset = AT(protocol),
-     .fallback = "3.1.1",
-     .choices = protocols,
-     .help = "Version of MQTT."},
-    {.name = "publishers",
-     PERF_NUMBER(AT(publishers), "1", 1, CLIENTS_MAX),
-     .help = "Number of clients that publish, each to a topic of its own."},
-    {.name = "subscribers",
-     PERF_NUMBER(AT(subscribers), "0", 0, CLIENTS_MAX),
-     .help = "Number of clients that subscribe. With idle, this many of the devices do."},
-    {.name = "groups",
-     PERF_NUMBER(AT(groups), "1", 1, CLIENTS_MAX),
-     .help = "Publishers and subscribers are dealt into this many groups. A subscriber gets the "
-             "messages of its group."},
-    {.name = "shared",
-     PERF_SWITCH(AT(shared)),
-     .help = "The subscribers of a group share one subscription."},
-    {.name = "persistent",
-     PERF_SWITCH(AT(persistent)),
-     .help = "Subscribers and idle devices have persistent sessions, which stay on the server."},
-    {.name = "devices",
-     PERF_NUMBER(AT(devices), "1000", 1, SESSIONS_MAX),
-     .help = "Number of devices in all scenarios but traffic."},
-    {.name = "wave",
-     PERF_NUMBER(AT(wave), "500", 1, CLIENTS_MAX),
-     .help = "Number of clients that connect at the same time."},
-    {.name = "qos",
-     PERF_NUMBER(AT(qos), "1", 0, PROTO_MQTT_QOS_MAX),
-     .help = "-q: QoS of messages and subscriptions."},
-    {.name = "retain", PERF_SWITCH(AT(retain)), .help = "Publish retained messages."},
-    {.name = "size",
-     .type = RT_OPTION_SIZE,
-     .offset = AT(size),
-     .fallback = "100",
-     .min = sizeof(struct perf_mqtt_stamp),
-     .max = PAYLOAD_SIZE_MAX,
-     .help = "-s: size of a payload. It is random, except for its number and time."},
-    {.name = "rate",
-     PERF_NUMBER(AT(rate), "100", 0, INT32_MAX),
-     .help = "-r: number of messages per second, over all publishers. 0 is no limit. Latencies "
-             "count from the time at which a message is due."},
-    {.name = "maxOutstanding",
-     PERF_NUMBER(AT(window), "10", 1, UINT16_MAX),
-     .help = "-o: maximum number of unacknowledged messages per publisher. An MQTT 5 server may "
-             "allow fewer."},
-    {.name = "maxAhead",
-     PERF_NUMBER(AT(ahead), "0", 0, INT32_MAX),
-     .help = "Maximum number of messages that a publisher is ahead of its average subscriber. It "
-             "finds the rate that a server delivers without a backlog. 0 is no limit."},
-    {.name = "numMessages",
-     PERF_NUMBER(AT(messages), "0", 0, INT32_MAX),
-     .help = "-m: number of messages after which traffic ends; 0 is no limit. With fill and "
-             "return, the number for each session."},
-    {.name = "testDuration",
-     PERF_SECONDS(AT(duration_s), "0", 0, UINT32_MAX),
-     .help = "-time: how long clients publish or idle after all have connected. 0 is no limit."},
-    {.name = "timeout",
-     PERF_SECONDS(AT(timeout_s), "30", 1, UINT32_MAX),
-     .help =
-         "Time without progress after which the test ends, and missing messages count as lost."},
-    {.name = "keepAlive",
-     PERF_SECONDS(AT(keep_alive_s), "60", 0, UINT16_MAX),
-     .help = "Time between two pings of a client. 0 is no pings."},
-    {.name = "sessionExpiry",
-     PERF_SECONDS(AT(expiry_s), "86400", 1, UINT32_MAX),
-     .help = "How long a persistent session of MQTT 5 outlives its connection."},
-    {.name = "prefix",
-     PERF_TEXT(AT(prefix), "perf"),
-     .help = "Start of all client ids and topics. Tests that run at the same time need different "
-             "ones."},
-    {.name = "sourceAddresses",
-     PERF_TEXT(AT(sources), ""),
-     .help = "IP addresses of this computer from which clients connect, with commas between them. "
-             "One address has about 28,000 ports."},
-    {.name = "username", PERF_TEXT(AT(user), ""), .help = "User name of all clients."},
-    {.name = "user", PERF_TEXT(AT(login), ""), .help = PULSAR_USER_HELP},
-    {.name = "passwordFile", PERF_TEXT(AT(password_file), ""), .help = PULSAR_PASSWORD_FILE_HELP},
-    {.name = "password",
-     PERF_TEXT(AT(password), ""),
-     .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
-    {.name = "tlsTrustCertsFilePath",
-     .also = "trustCertFile",
-     PERF_TEXT(AT(ca_file), "/etc/ssl/certs/ca-certificates.crt"),
-     .help = "File with the CA certificates that the server's certificate is checked against."},
-    {.name = "tlsCertificateFilePath",
-     PERF_TEXT(AT(cert_file), ""),
-     .help = "File with the client certificate, for servers that require one."},
-    {.name = "tlsKeyFilePath",
-     PERF_TEXT(AT(key_file), ""),
-     .help = "File with the private key of the client certificate."},
-    {.name = "reportInterval",
-     PERF_SECONDS(AT(report_s), "10", 1, UINT32_MAX),
-     .help = "Time between two reports. Each has the totals so far."},
-    {.name = "json", PERF_SWITCH(AT(json)), .help = "Print each report as a JSON object."},
+    TEXT_OPTION("mqttUrl", AT(servers), "mqtt://localhost:1883",
+                "-u: mqtt://HOST:PORT, or mqtt+ssl://HOST:PORT for TLS. Clients are spread over "
+                "several addresses with commas between them."),
+    CHOICE_OPTION("protocol", AT(protocol), "3.1.1", protocols, "Version of MQTT."),
+    INT_OPTION("publishers", AT(publishers), "1", 1, CLIENTS_MAX,
+               "Number of clients that publish, each to a topic of its own."),
+    INT_OPTION("subscribers", AT(subscribers), "0", 0, CLIENTS_MAX,
+               "Number of clients that subscribe. With idle, this many of the devices do."),
+    INT_OPTION("groups", AT(groups), "1", 1, CLIENTS_MAX,
+               "Publishers and subscribers are dealt into this many groups. A subscriber gets the "
+               "messages of its group."),
+    BOOL_OPTION("shared", AT(shared), "false",
+                "The subscribers of a group share one subscription."),
+    BOOL_OPTION("persistent", AT(persistent), "false",
+                "Subscribers and idle devices have persistent sessions, which stay on the server."),
+    INT_OPTION("devices", AT(devices), "1000", 1, SESSIONS_MAX,
+               "Number of devices in all scenarios but traffic."),
+    INT_OPTION("wave", AT(wave), "500", 1, CLIENTS_MAX,
+               "Number of clients that connect at the same time."),
+    INT_OPTION("qos", AT(qos), "1", 0, PROTO_MQTT_QOS_MAX,
+               "-q: QoS of messages and subscriptions."),
+    BOOL_OPTION("retain", AT(retain), "false", "Publish retained messages."),
+    SIZE_OPTION("size", AT(size), "100", sizeof(struct perf_mqtt_stamp), PAYLOAD_SIZE_MAX,
+                "-s: size of a payload. It is random, except for its number and time."),
+    INT_OPTION("rate", AT(rate), "100", 0, INT32_MAX,
+               "-r: number of messages per second, over all publishers. 0 is no limit. Latencies "
+               "count from the time at which a message is due."),
+    INT_OPTION("maxOutstanding", AT(window), "10", 1, UINT16_MAX,
+               "-o: maximum number of unacknowledged messages per publisher. An MQTT 5 server may "
+               "allow fewer."),
+    INT_OPTION("maxAhead", AT(ahead), "0", 0, INT32_MAX,
+               "Maximum number of messages that a publisher is ahead of its average subscriber. It "
+               "finds the rate that a server delivers without a backlog. 0 is no limit."),
+    INT_OPTION("numMessages", AT(messages), "0", 0, INT32_MAX,
+               "-m: number of messages after which traffic ends; 0 is no limit. With fill and "
+               "return, the number for each session."),
+    DURATION_OPTION(
+        "testDuration", AT(duration_s), "0", RT_NS_PER_S, 0, UINT32_MAX,
+        "-time: how long clients publish or idle after all have connected. 0 is no limit."),
+    DURATION_OPTION(
+        "timeout", AT(timeout_s), "30", RT_NS_PER_S, 1, UINT32_MAX,
+        "Time without progress after which the test ends, and missing messages count as lost."),
+    DURATION_OPTION("keepAlive", AT(keep_alive_s), "60", RT_NS_PER_S, 0, UINT16_MAX,
+                    "Time between two pings of a client. 0 is no pings."),
+    DURATION_OPTION("sessionExpiry", AT(expiry_s), "86400", RT_NS_PER_S, 1, UINT32_MAX,
+                    "How long a persistent session of MQTT 5 outlives its connection."),
+    TEXT_OPTION(
+        "prefix", AT(prefix), "perf",
+        "Start of all client ids and topics. Tests that run at the same time need different ones."),
+    TEXT_OPTION("sourceAddresses", AT(sources), "",
+                "IP addresses of this computer from which clients connect, with commas between "
+                "them. One address has about 28,000 ports."),
+    TEXT_OPTION("username", AT(user), "", "User name of all clients."),
+    TEXT_OPTION("user", AT(login), "", PULSAR_USER_HELP),
+    TEXT_OPTION("passwordFile", AT(password_file), "", PULSAR_PASSWORD_FILE_HELP),
+    TEXT_OPTION(
+        "password", AT(password), "",
+        "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."),
+    TEXT_OPTION("tlsTrustCertsFilePath", AT(ca_file), "/etc/ssl/certs/ca-certificates.crt",
+                "File with the CA certificates that the server's certificate is checked against.",
+                .also = "trustCertFile"),
+    TEXT_OPTION("tlsCertificateFilePath", AT(cert_file), "",
+                "File with the client certificate, for servers that require one."),
+    TEXT_OPTION("tlsKeyFilePath", AT(key_file), "",
+                "File with the private key of the client certificate."),
+    DURATION_OPTION("reportInterval", AT(report_s), "10", RT_NS_PER_S, 1, UINT32_MAX,
+                    "Time between two reports. Each has the totals so far."),
+    BOOL_OPTION("json", AT(json), "false", "Print each report as a JSON object."),
 };
-static const struct rt_option_table table = {
-    .name = "perf mqtt", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("perf mqtt", options);
 
 static const struct pulsar_short shorts[] = {
     {"-u", "--mqtt-url"},     {"--url", "--mqtt-url"},

@@ -5,6 +5,8 @@
 #include "runtime/loop.h"
 #include "runtime/metrics/metrics.h"
 
+#define PERF_DURATION_MAX (INT64_C(1) << 40)  // of flags, in their unit
+
 struct perf_counts {
     uint64_t messages, bytes, failures;
     struct rt_histogram latency;  // nanoseconds

@@ -330,9 +330,10 @@ static int run_export(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_TEXT("to", to, "Folder for the files: a new one, or that of an earlier run."),
+    TEXT_OPTION("to", REGION_AT(to), "",
+                "Folder for the files: a new one, or that of an earlier run."),
     REGION_KEY_FILE, ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_export = {
     .name = "export",

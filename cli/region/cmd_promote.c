@@ -107,11 +107,11 @@ static int run_promote(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_SWITCH("force", is_forced, "Promote although the primary answers."),
+    BOOL_OPTION("force", REGION_AT(is_forced), "false", "Promote although the primary answers."),
     REGION_TIMEOUT("600", 1, 24 * 3600,
                    "Longest wait until the cluster serves, in seconds. The promotion goes on."),
     REGION_JSON, REGION_KEY_FILE, ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_promote = {
     .name = "promote",

@@ -141,18 +141,18 @@ static int run_standby(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_TEXT("active", active,
+    TEXT_OPTION("active", REGION_AT(active), "",
                 "URL of the primary's admin API. The cluster at --url becomes its standby."),
-    REGION_SWITCH("discard", discards,
-                  "Let a fenced cluster become the standby, and lose what only it has."),
-    REGION_SWITCH("noWait", skips_wait, "Do not wait for the end of the seed."),
+    BOOL_OPTION("discard", REGION_AT(discards), "false",
+                "Let a fenced cluster become the standby, and lose what only it has."),
+    BOOL_OPTION("noWait", REGION_AT(skips_wait), "false", "Do not wait for the end of the seed."),
     REGION_TIMEOUT("0", 0, 365 * 24 * 3600,
                    "Longest wait for the end of the seed, in seconds; 0 is no limit."),
-    REGION_SWITCH("off", is_off, "End the pairing. --url is the primary."),
+    BOOL_OPTION("off", REGION_AT(is_off), "false", "End the pairing. --url is the primary."),
     REGION_JSON,
     REGION_KEY_FILE,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_standby = {
     .name = "standby",

@@ -90,9 +90,9 @@ static int run_status(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_SWITCH("json", is_json, "Print one JSON object instead of the table."), REGION_KEY_FILE,
-    ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+    BOOL_OPTION("json", REGION_AT(is_json), "false", "Print one JSON object instead of the table."),
+    REGION_KEY_FILE, ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_status = {
     .name = "status",

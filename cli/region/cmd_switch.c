@@ -214,15 +214,16 @@ static int run_switch(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_TEXT("to", to, "The geminga.regionName of the standby."),
-    REGION_SWITCH("abort", aborts, "End a switch whose primary has not handed over yet."),
+    TEXT_OPTION("to", REGION_AT(to), "", "The geminga.regionName of the standby."),
+    BOOL_OPTION("abort", REGION_AT(aborts), "false",
+                "End a switch whose primary has not handed over yet."),
     REGION_TIMEOUT("60", 1, 3600,
                    "Longest wait for the standby to catch up, in seconds. A primary that has "
                    "stopped serves again if it has not handed over within as long."),
     REGION_JSON,
     REGION_KEY_FILE,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_switch = {
     .name = "switch",

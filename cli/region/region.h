@@ -4,6 +4,7 @@
 
 #include "broker/standby/token.h"
 #include "cli/admin/admin_session.h"
+#include "runtime/config/option_rows.h"
 
 // A command has only the flags of its option table.
 struct region_flags {
@@ -13,34 +14,16 @@ struct region_flags {
     bool is_json, is_off, is_forced, aborts, discards, skips_wait;
 };
 
-#define REGION_TEXT(label, member, text)                                                          \
-    {                                                                                             \
-        .name = (label), .type = RT_OPTION_TEXT, .offset = offsetof(struct region_flags, member), \
-        .fallback = "", .help = (text)                                                            \
-    }
-#define REGION_SWITCH(label, member, text)                                                        \
-    {                                                                                             \
-        .name = (label), .type = RT_OPTION_BOOL, .offset = offsetof(struct region_flags, member), \
-        .fallback = "false", .help = (text)                                                       \
-    }
-#define REGION_TIMEOUT(preset, least, most, text)        \
-    {.name = "timeout",                                  \
-     .type = RT_OPTION_DURATION,                         \
-     .offset = offsetof(struct region_flags, timeout_s), \
-     .fallback = (preset),                               \
-     .min = (least),                                     \
-     .max = (most),                                      \
-     .unit_ns = UINT64_C(1000000000),                    \
-     .help = (text)}
+#define REGION_AT(member) offsetof(struct region_flags, member)
+#define REGION_TIMEOUT(preset, least, most, text) \
+    DURATION_OPTION("timeout", REGION_AT(timeout_s), preset, RT_NS_PER_S, least, most, text)
 #define REGION_KEY_FILE                                                                      \
-    REGION_TEXT("standbyKeyFile", key_file,                                                  \
+    TEXT_OPTION("standbyKeyFile", REGION_AT(key_file), "",                                   \
                 "File with the key of geminga.standbyKeyFile. It replaces a login, since a " \
                 "standby has no users.")
-#define REGION_JSON                \
-    REGION_SWITCH("json", is_json, \
-                  "Print the cluster's status as JSON at the end, and all else to stderr.")
-#define REGION_TABLE(rows) \
-    { .name = "region", .options = (rows), .count = sizeof(rows) / sizeof((rows)[0]) }
+#define REGION_JSON                                  \
+    BOOL_OPTION("json", REGION_AT(is_json), "false", \
+                "Print the cluster's status as JSON at the end, and all else to stderr.")
 
 struct region_run {
     struct admin_session session;

@@ -10,6 +10,7 @@
 #include "cli/servers/serving.h"
 #include "cli/shared/command.h"
 #include "runtime/address.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/host.h"
 #include "runtime/http/http.h"
 #include "runtime/http/http_gate.h"
@@ -20,7 +21,7 @@
 
 static const char command_name[] = "autorecovery";
 
-enum { IDLE_MS = 1000, FAILED_MS = 5000, STOP_MS = 10000, MS = 1000000, DAY_S = 86400 };
+enum { IDLE_MS = 1000, FAILED_MS = 5000, STOP_MS = 10000, DAY_S = 86400 };
 
 struct settings {
     char *metadata_uri, *zk_servers, *zk_root;
@@ -35,145 +36,81 @@ struct settings {
     int64_t bookie_port;
 };
 
-#define OPTION_AT(field) .offset = offsetof(struct settings, field)
-#define SPAN(key, field, standard, unit, least, text)                                    \
-    {                                                                                    \
-        .name = key, .type = RT_OPTION_DURATION, OPTION_AT(field), .fallback = standard, \
-        .unit_ns = (unit), .min = least, .max = INT32_MAX, .help = text                  \
-    }
+#define AT(member) offsetof(struct settings, member)
 
 static const struct rt_option options[] = {
-    {.name = "metadataServiceUri",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(metadata_uri),
-     .fallback = "",
-     .help =
-         "Metadata service and path of the ledgers, such as zk+hierarchical://host:2181/ledgers."},
-    {.name = "zkServers",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(zk_servers),
-     .fallback = "localhost:2181",
-     .help = "Metadata servers, with commas. Used if metadataServiceUri is not set."},
-    {.name = "zkLedgersRootPath",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(zk_root),
-     .fallback = "/ledgers",
-     .help = "Path of the ledgers in the metadata service. Used if metadataServiceUri is not set."},
-    SPAN("zkTimeout", zk_timeout_ms, "10000", MS, 1, "Session timeout with the metadata service."),
-    SPAN(
-        "lostBookieRecoveryDelay", lost_delay_s, "30", RT_NS_PER_S, 0,
+    TEXT_OPTION(
+        "metadataServiceUri", AT(metadata_uri), "",
+        "Metadata service and path of the ledgers, such as zk+hierarchical://host:2181/ledgers."),
+    TEXT_OPTION("zkServers", AT(zk_servers), "localhost:2181",
+                "Metadata servers, with commas. Used if metadataServiceUri is not set."),
+    TEXT_OPTION(
+        "zkLedgersRootPath", AT(zk_root), "/ledgers",
+        "Path of the ledgers in the metadata service. Used if metadataServiceUri is not set."),
+    DURATION_OPTION("zkTimeout", AT(zk_timeout_ms), "10000", RT_NS_PER_MS, 1, INT32_MAX,
+                    "Session timeout with the metadata service."),
+    DURATION_OPTION(
+        "lostBookieRecoveryDelay", AT(lost_delay_s), "30", RT_NS_PER_S, 0, INT32_MAX,
         "Time to wait for a single lost bookie to return before its entries are replicated again."),
-    SPAN("auditorPeriodicBookieCheckInterval", interval_s, "86400", RT_NS_PER_S, 1,
-         "Interval at which all ledgers are checked for lost bookies."),
-    SPAN("auditorPeriodicCheckInterval", check_interval_s, "604800", RT_NS_PER_S, 0,
-         "Interval at which bookies are asked whether they have the entries of their ledgers. 0 "
-         "disables this check."),
-    {.name = "auditorPeriodicPlacementPolicyCheckInterval",
-     .type = RT_OPTION_INT,
-     OPTION_AT(placement_interval_s),
-     .fallback = "0",
-     .unit_ns = RT_NS_PER_S,
-     .min = -1,
-     .max = INT32_MAX,
-     .help = "Interval at which closed ledgers are checked for replicas in too few racks. 0 and -1 "
-             "disable this check."},
-    {.name = "repairedPlacementPolicyNotAdheringBookieEnabled",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(placement_repaired),
-     .fallback = "false",
-     .help = "Move replicas of ledgers that are in too few racks to other racks."},
-    SPAN("openLedgerRereplicationGracePeriod", open_grace_ms, "30000", MS, 0,
-         "Time that the writer of an open ledger has to replace a lost bookie itself."),
-    SPAN("lockReleaseOfFailedLedgerGracePeriod", failed_grace_ms, "300000", MS, 1,
-         "Longest time until the repair of a ledger is tried again after a failure."),
-    {.name = "ensemblePlacementPolicy",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(placement_policy),
-     .fallback = "org.apache.bookkeeper.client.RackawareEnsemblePlacementPolicy",
-     .help = "Policy that selects bookies for new replicas: RackawareEnsemblePlacementPolicy, "
-             "RegionawareEnsemblePlacementPolicy or DefaultEnsemblePlacementPolicy."},
-    {.name = "reppDnsResolverClass",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(rack_resolver),
-     .fallback = "org.apache.pulsar.bookie.rackawareness.BookieRackAffinityMapping",
-     .help = "Source of the racks of bookies. Pulsar's BookieRackAffinityMapping reads them from "
-             "the metadata service. With any other class all bookies are in one rack."},
-    {.name = "minNumRacksPerWriteQuorum",
-     .type = RT_OPTION_INT,
-     OPTION_AT(racks_min),
-     .fallback = "2",
-     .min = 1,
-     .max = 1000,
-     .help = "Number of racks that the replicas of an entry are spread over, if there are enough "
-             "racks."},
-    {.name = "enforceMinNumRacksPerWriteQuorum",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(racks_enforced),
-     .fallback = "false",
-     .help = "Create no replica if the entry would have replicas in fewer racks than "
-             "minNumRacksPerWriteQuorum."},
-    {.name = "replicationRateByBytes",
-     .type = RT_OPTION_SIZE,
-     OPTION_AT(bytes_per_s),
-     .fallback = "0",
-     .help = "Maximum number of bytes that are copied per second. 0 is no limit."},
-    {.name = "rereplicationEntryBatchSize",
-     .type = RT_OPTION_INT,
-     OPTION_AT(entries_max),
-     .fallback = "1024",
-     .min = 1,
-     .max = INT32_MAX,
-     .help = "Maximum number of entries of a ledger that are copied at the same time, up to 1024. "
-             "32 ledgers are copied side by side."},
-    {.name = "useV2WireProtocol",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(v2),
-     .fallback = "true",
-     .help = "Copy entries with version 2 of the BookKeeper protocol instead of version 3."},
-    {.name = "bookieId",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(bookie_id),
-     .fallback = "",
-     .help =
-         "Name of this process in the metadata service, as the auditor and in locks. Without it "
-         "this is its address and bookiePort."},
-    {.name = "advertisedAddress",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(advertised_address),
-     .fallback = "",
-     .help =
-         "Address in the name of this process. Without it this is an address of this computer."},
-    {.name = "bookiePort",
-     .type = RT_OPTION_INT,
-     OPTION_AT(bookie_port),
-     .fallback = "3181",
-     .max = 65535,
-     .help = "Port in the name of this process, which opens no such port. BookKeeper's tools show "
-             "the auditor as host:port."},
-    {.name = "httpServerEnabled",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(http_enabled),
-     .fallback = "false",
-     .help = "Open an HTTP port with /metrics and /heartbeat."},
-    {.name = "httpServerPort",
-     .type = RT_OPTION_INT,
-     OPTION_AT(http_port),
-     .fallback = "8080",
-     .max = 65535,
-     .help = "Port for HTTP. 0 takes a free port."},
-    {.name = "httpServerHost",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(http_host),
-     .fallback = "0.0.0.0",
-     .help = "Address that the HTTP port listens on."},
-    {.name = "geminga.httpAllowedOrigins",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(http_allowed_origins),
-     .fallback = "",
-     .help =
-         "Web pages of other sites that may use the HTTP port, and further names of a port on a "
-         "loopback address, with commas: origins such as https://app.example:8443, host names, or "
-         "*."},
+    DURATION_OPTION("auditorPeriodicBookieCheckInterval", AT(interval_s), "86400", RT_NS_PER_S, 1,
+                    INT32_MAX, "Interval at which all ledgers are checked for lost bookies."),
+    DURATION_OPTION("auditorPeriodicCheckInterval", AT(check_interval_s), "604800", RT_NS_PER_S, 0,
+                    INT32_MAX,
+                    "Interval at which bookies are asked whether they have the entries of their "
+                    "ledgers. 0 disables this check."),
+    INT_OPTION("auditorPeriodicPlacementPolicyCheckInterval", AT(placement_interval_s), "0", -1,
+               INT32_MAX,
+               "Interval at which closed ledgers are checked for replicas in too few racks. 0 and "
+               "-1 disable this check.",
+               .unit_ns = RT_NS_PER_S),
+    BOOL_OPTION("repairedPlacementPolicyNotAdheringBookieEnabled", AT(placement_repaired), "false",
+                "Move replicas of ledgers that are in too few racks to other racks."),
+    DURATION_OPTION("openLedgerRereplicationGracePeriod", AT(open_grace_ms), "30000", RT_NS_PER_MS,
+                    0, INT32_MAX,
+                    "Time that the writer of an open ledger has to replace a lost bookie itself."),
+    DURATION_OPTION("lockReleaseOfFailedLedgerGracePeriod", AT(failed_grace_ms), "300000",
+                    RT_NS_PER_MS, 1, INT32_MAX,
+                    "Longest time until the repair of a ledger is tried again after a failure."),
+    TEXT_OPTION("ensemblePlacementPolicy", AT(placement_policy),
+                "org.apache.bookkeeper.client.RackawareEnsemblePlacementPolicy",
+                "Policy that selects bookies for new replicas: RackawareEnsemblePlacementPolicy, "
+                "RegionawareEnsemblePlacementPolicy or DefaultEnsemblePlacementPolicy."),
+    TEXT_OPTION("reppDnsResolverClass", AT(rack_resolver),
+                "org.apache.pulsar.bookie.rackawareness.BookieRackAffinityMapping",
+                "Source of the racks of bookies. Pulsar's BookieRackAffinityMapping reads them "
+                "from the metadata service. With any other class all bookies are in one rack."),
+    INT_OPTION("minNumRacksPerWriteQuorum", AT(racks_min), "2", 1, 1000,
+               "Number of racks that the replicas of an entry are spread over, if there are enough "
+               "racks."),
+    BOOL_OPTION("enforceMinNumRacksPerWriteQuorum", AT(racks_enforced), "false",
+                "Create no replica if the entry would have replicas in fewer racks than "
+                "minNumRacksPerWriteQuorum."),
+    SIZE_OPTION("replicationRateByBytes", AT(bytes_per_s), "0", 0, 0,
+                "Maximum number of bytes that are copied per second. 0 is no limit."),
+    INT_OPTION("rereplicationEntryBatchSize", AT(entries_max), "1024", 1, INT32_MAX,
+               "Maximum number of entries of a ledger that are copied at the same time, up to "
+               "1024. 32 ledgers are copied side by side."),
+    BOOL_OPTION("useV2WireProtocol", AT(v2), "true",
+                "Copy entries with version 2 of the BookKeeper protocol instead of version 3."),
+    TEXT_OPTION("bookieId", AT(bookie_id), "",
+                "Name of this process in the metadata service, as the auditor and in locks. "
+                "Without it this is its address and bookiePort."),
+    TEXT_OPTION(
+        "advertisedAddress", AT(advertised_address), "",
+        "Address in the name of this process. Without it this is an address of this computer."),
+    INT_OPTION("bookiePort", AT(bookie_port), "3181", 0, 65535,
+               "Port in the name of this process, which opens no such port. BookKeeper's tools "
+               "show the auditor as host:port."),
+    BOOL_OPTION("httpServerEnabled", AT(http_enabled), "false",
+                "Open an HTTP port with /metrics and /heartbeat."),
+    INT_OPTION("httpServerPort", AT(http_port), "8080", 0, 65535,
+               "Port for HTTP. 0 takes a free port."),
+    TEXT_OPTION("httpServerHost", AT(http_host), "0.0.0.0",
+                "Address that the HTTP port listens on."),
+    TEXT_OPTION("geminga.httpAllowedOrigins", AT(http_allowed_origins), "",
+                "Web pages of other sites that may use the HTTP port, and further names of a port "
+                "on a loopback address, with commas: origins such as https://app.example:8443, "
+                "host names, or *."),
 };
 enum { OPTION_COUNT = sizeof(options) / sizeof(options[0]) };
 

@@ -8,6 +8,7 @@
 #include "cli/shared/pulsar_auth.h"
 #include "client/consumer.h"
 #include "client/producer.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/real/real.h"
 
 // First member of the configuration struct of each such command.
@@ -18,47 +19,34 @@ struct pulsar_access {
     uint64_t operation_timeout_ms;
 };
 
-#define PULSAR_ACCESS_TEXT(label, second, member, preset, text)                                \
-    {                                                                                          \
-        .name = label, .also = second, .type = RT_OPTION_TEXT,                                 \
-        .offset = offsetof(struct pulsar_access, member), .fallback = (preset), .help = (text) \
-    }
-#define PULSAR_ACCESS_BOOL(label, member, preset, text)                                          \
-    {                                                                                            \
-        .name = label, .type = RT_OPTION_BOOL, .offset = offsetof(struct pulsar_access, member), \
-        .fallback = (preset), .help = (text)                                                     \
-    }
+#define PULSAR_AT(member) offsetof(struct pulsar_access, member)
 #define PULSAR_ACCESS_OPTIONS                                                                     \
-    PULSAR_ACCESS_TEXT(                                                                           \
-        "serviceUrl", "url", service_url, "pulsar://localhost:6650",                              \
-        "Addresses of the brokers: pulsar://host:port[,host:port..], or pulsar+ssl:// for TLS."), \
-        PULSAR_ACCESS_TEXT("user", NULL, user, "", PULSAR_USER_HELP),                             \
-        PULSAR_ACCESS_TEXT("passwordFile", NULL, password_file, "", PULSAR_PASSWORD_FILE_HELP),   \
-        PULSAR_ACCESS_TEXT("authParams", "token", auth_params, "", PULSAR_AUTH_PARAMS_HELP),      \
-        PULSAR_ACCESS_TEXT("authPlugin", NULL, auth_plugin, "", PULSAR_AUTH_PLUGIN_HELP),         \
-        PULSAR_ACCESS_TEXT(                                                                       \
-            "listenerName", NULL, listener, "",                                                   \
-            "Name of the brokers' advertised listener that the client connects to."),             \
-        PULSAR_ACCESS_TEXT(                                                                       \
-            "tlsTrustCertsFilePath", "trustCertFile", ca_file, "",                                \
-            "File with the CA certificates that brokers' certificates are checked against."),     \
-        PULSAR_ACCESS_TEXT("tlsCertificateFilePath", NULL, cert_file, "",                         \
-                           "File with the client certificate, for brokers that require one."),    \
-        PULSAR_ACCESS_TEXT("tlsKeyFilePath", NULL, key_file, "",                                  \
-                           "File with the private key of the client certificate."),               \
-        PULSAR_ACCESS_BOOL("tlsAllowInsecureConnection", allow_insecure, "false",                 \
-                           "Accept any certificate of a broker, without checking it."),           \
-        PULSAR_ACCESS_BOOL(                                                                       \
-            "tlsEnableHostnameVerification", verify_host, "true",                                 \
+    TEXT_OPTION(                                                                                  \
+        "serviceUrl", PULSAR_AT(service_url), "pulsar://localhost:6650",                          \
+        "Addresses of the brokers: pulsar://host:port[,host:port..], or pulsar+ssl:// for TLS.",  \
+        .also = "url"),                                                                           \
+        TEXT_OPTION("user", PULSAR_AT(user), "", PULSAR_USER_HELP),                               \
+        TEXT_OPTION("passwordFile", PULSAR_AT(password_file), "", PULSAR_PASSWORD_FILE_HELP),     \
+        TEXT_OPTION("authParams", PULSAR_AT(auth_params), "", PULSAR_AUTH_PARAMS_HELP,            \
+                    .also = "token"),                                                             \
+        TEXT_OPTION("authPlugin", PULSAR_AT(auth_plugin), "", PULSAR_AUTH_PLUGIN_HELP),           \
+        TEXT_OPTION("listenerName", PULSAR_AT(listener), "",                                      \
+                    "Name of the brokers' advertised listener that the client connects to."),     \
+        TEXT_OPTION(                                                                              \
+            "tlsTrustCertsFilePath", PULSAR_AT(ca_file), "",                                      \
+            "File with the CA certificates that brokers' certificates are checked against.",      \
+            .also = "trustCertFile"),                                                             \
+        TEXT_OPTION("tlsCertificateFilePath", PULSAR_AT(cert_file), "",                           \
+                    "File with the client certificate, for brokers that require one."),           \
+        TEXT_OPTION("tlsKeyFilePath", PULSAR_AT(key_file), "",                                    \
+                    "File with the private key of the client certificate."),                      \
+        BOOL_OPTION("tlsAllowInsecureConnection", PULSAR_AT(allow_insecure), "false",             \
+                    "Accept any certificate of a broker, without checking it."),                  \
+        BOOL_OPTION(                                                                              \
+            "tlsEnableHostnameVerification", PULSAR_AT(verify_host), "true",                      \
             "Check that a broker's certificate is issued for the host name of its address."),     \
-        {.name = "operationTimeout",                                                              \
-         .type = RT_OPTION_DURATION,                                                              \
-         .offset = offsetof(struct pulsar_access, operation_timeout_ms),                          \
-         .fallback = "30s",                                                                       \
-         .min = 1,                                                                                \
-         .max = 24 * 3600 * 1000,                                                                 \
-         .unit_ns = RT_NS_PER_MS,                                                                 \
-         .help = "Longest time to wait for a reply of a broker."}
+        DURATION_OPTION("operationTimeout", PULSAR_AT(operation_timeout_ms), "30s", RT_NS_PER_MS, \
+                        1, 24 * 3600 * 1000, "Longest time to wait for a reply of a broker.")
 
 // Short flags of Pulsar's tools, some with two letters, and further names of long flags.
 struct pulsar_short {

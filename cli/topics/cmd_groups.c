@@ -197,17 +197,18 @@ static int run_describe(const struct cli_call *call) {
 }
 
 static const struct rt_option list_options[] = {
-    VIEW_TEXT("namespace", space, "-n: only the groups and topics of this TENANT/NAMESPACE."),
-    VIEW_TEXT("topic", topic, "-t: only the groups of this topic, with their lag on it."),
+    TEXT_OPTION("namespace", VIEW_AT(space), "",
+                "-n: only the groups and topics of this TENANT/NAMESPACE."),
+    TEXT_OPTION("topic", VIEW_AT(topic), "",
+                "-t: only the groups of this topic, with their lag on it."),
     GROUP_KIND_OPTION,
-    {VIEW_OPTION(RT_OPTION_CHOICE, "sort", sort, "name", "The order; the largest lag first."),
-     .choices = sorts},
+    CHOICE_OPTION("sort", VIEW_AT(sort), "name", sorts, "The order; the largest lag first."),
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option describe_options[] = {GROUP_CHOICE_OPTIONS, VIEW_JSON,
                                                     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table list_table = VIEW_TABLE(list_options),
-                                    describe_table = VIEW_TABLE(describe_options);
+static const struct rt_option_table list_table = OPTION_TABLE("topics", list_options),
+                                    describe_table = OPTION_TABLE("topics", describe_options);
 
 static const struct cli_command own[] = {
     {"list", "List the groups with their lag.", "[FLAGS]",

@@ -266,17 +266,14 @@ static int run_describe(const struct cli_call *call) {
 }
 
 static const struct rt_option list_options[] = {
-    VIEW_TEXT("namespace", space, "-n: only the topics of this TENANT/NAMESPACE."),
-    {VIEW_OPTION(RT_OPTION_CHOICE, "sort", sort, "name",
-                 "The order; the largest or busiest first."),
-     .choices = sorts},
-    VIEW_SWITCH("internal", has_internal, "Also list the brokers' own topics."),
-    VIEW_JSON,
-    ADMIN_ACCESS_OPTIONS};
+    TEXT_OPTION("namespace", VIEW_AT(space), "", "-n: only the topics of this TENANT/NAMESPACE."),
+    CHOICE_OPTION("sort", VIEW_AT(sort), "name", sorts, "The order; the largest or busiest first."),
+    BOOL_OPTION("internal", VIEW_AT(has_internal), "false", "Also list the brokers' own topics."),
+    VIEW_JSON, ADMIN_ACCESS_OPTIONS};
 static const struct rt_option describe_options[] = {VIEW_SPACE_OF_NAMES, VIEW_JSON,
                                                     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table list_table = VIEW_TABLE(list_options),
-                                    describe_table = VIEW_TABLE(describe_options);
+static const struct rt_option_table list_table = OPTION_TABLE("topics", list_options),
+                                    describe_table = OPTION_TABLE("topics", describe_options);
 
 static const struct cli_command own[] = {
     {"list", "List the topics with their sizes, and what keeps their messages.", "[FLAGS]",

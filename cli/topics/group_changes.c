@@ -299,26 +299,29 @@ static int run_delete(const struct cli_call *call) {
 }
 
 static const struct rt_option reset_options[] = {
-    VIEW_TEXT("to", to,
-              "earliest, latest, a time as 2026-12-24T11:00:00Z, or 2h for two hours ago."),
-    VIEW_TEXT("toOffset", to_offset, "Kafka: the new offset."),
-    VIEW_TEXT("shiftBy", shift_by, "Kafka: the number that is added to each offset."),
-    VIEW_TEXT("partitions", partitions,
-              "-p: Kafka: only these partitions of --topic, such as 0,2."),
-    VIEW_SWITCH("execute", executes, "Reset the group. Without it, only the outcome is shown."),
+    TEXT_OPTION("to", VIEW_AT(to), "",
+                "earliest, latest, a time as 2026-12-24T11:00:00Z, or 2h for two hours ago."),
+    TEXT_OPTION("toOffset", VIEW_AT(to_offset), "", "Kafka: the new offset."),
+    TEXT_OPTION("shiftBy", VIEW_AT(shift_by), "",
+                "Kafka: the number that is added to each offset."),
+    TEXT_OPTION("partitions", VIEW_AT(partitions), "",
+                "-p: Kafka: only these partitions of --topic, such as 0,2."),
+    BOOL_OPTION("execute", VIEW_AT(executes), "false",
+                "Reset the group. Without it, only the outcome is shown."),
     GROUP_CHOICE_OPTIONS,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option delete_options[] = {
-    VIEW_SWITCH("regex", is_pattern, "GROUP is a pattern for whole names within the namespace."),
-    VIEW_SWITCH("dryRun", is_dry, "Print the groups and delete nothing."),
-    VIEW_SWITCH("force", is_forced,
+    BOOL_OPTION("regex", VIEW_AT(is_pattern), "false",
+                "GROUP is a pattern for whole names within the namespace."),
+    BOOL_OPTION("dryRun", VIEW_AT(is_dry), "false", "Print the groups and delete nothing."),
+    BOOL_OPTION("force", VIEW_AT(is_forced), "false",
                 "Also delete a subscription or queue with consumers or a backlog."),
     GROUP_CHOICE_OPTIONS,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table reset_table = VIEW_TABLE(reset_options),
-                                    delete_table = VIEW_TABLE(delete_options);
+static const struct rt_option_table reset_table = OPTION_TABLE("topics", reset_options),
+                                    delete_table = OPTION_TABLE("topics", delete_options);
 
 const struct cli_command groups_command_reset = {
     "reset",

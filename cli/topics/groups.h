@@ -26,12 +26,13 @@ enum group_kind group_kind_of(const json_t *group);
 enum group_kind group_kind_of_cursor(const json_t *cursor);  // GROUP_ANY: the broker's own
 bool group_is_of_kafka(const json_t *group);
 
-#define GROUP_KIND_OPTION                                                             \
-    {VIEW_OPTION(RT_OPTION_CHOICE, "kind", kind, "any", "Only groups of this kind."), \
-     .choices = group_kinds}
-#define GROUP_CHOICE_OPTIONS                                                                       \
-    VIEW_TEXT("namespace", space, "-n: the group's TENANT/NAMESPACE, instead of public/default."), \
-        VIEW_TEXT("topic", topic, "-t: the topic, if several have a subscription of this name."),  \
+#define GROUP_KIND_OPTION \
+    CHOICE_OPTION("kind", VIEW_AT(kind), "any", group_kinds, "Only groups of this kind.")
+#define GROUP_CHOICE_OPTIONS                                                        \
+    TEXT_OPTION("namespace", VIEW_AT(space), "",                                    \
+                "-n: the group's TENANT/NAMESPACE, instead of public/default."),    \
+        TEXT_OPTION("topic", VIEW_AT(topic), "",                                    \
+                    "-t: the topic, if several have a subscription of this name."), \
         GROUP_KIND_OPTION
 
 // Returns the groups in the result of a fan-out query that --kind permits, sorted by name.

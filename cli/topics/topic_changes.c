@@ -309,28 +309,31 @@ static int run_delete(const struct cli_call *call) {
 }
 
 static const struct rt_option request_options[] = {
-    VIEW_TEXT(
-        "partitions", partitions,
+    TEXT_OPTION(
+        "partitions", VIEW_AT(partitions), "",
         "-p: number of partitions, which can only rise. A topic without any cannot get some."),
-    VIEW_TEXT("retention", retention,
-              "How long consumed messages are kept: a time such as 7d, 0 or unlimited."),
-    VIEW_TEXT("retentionSize", retention_size,
-              "How much of them each partition keeps: a size such as 10G, 0 or unlimited."),
-    VIEW_TEXT("ttl", ttl, "Age at which unacknowledged messages are dropped: a time or unlimited."),
-    VIEW_TEXT("config", configs, "Kafka's topic configs, as NAME=VALUE[,NAME=VALUE..]."),
+    TEXT_OPTION("retention", VIEW_AT(retention), "",
+                "How long consumed messages are kept: a time such as 7d, 0 or unlimited."),
+    TEXT_OPTION("retentionSize", VIEW_AT(retention_size), "",
+                "How much of them each partition keeps: a size such as 10G, 0 or unlimited."),
+    TEXT_OPTION("ttl", VIEW_AT(ttl), "",
+                "Age at which unacknowledged messages are dropped: a time or unlimited."),
+    TEXT_OPTION("config", VIEW_AT(configs), "",
+                "Kafka's topic configs, as NAME=VALUE[,NAME=VALUE..]."),
     VIEW_SPACE_OF_NAMES,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option delete_options[] = {
-    VIEW_SWITCH("regex", is_pattern, "TOPIC is a pattern for whole names within the namespace."),
-    VIEW_SWITCH("dryRun", is_dry, "Print the topics and delete nothing."),
-    VIEW_SWITCH("force", is_forced,
+    BOOL_OPTION("regex", VIEW_AT(is_pattern), "false",
+                "TOPIC is a pattern for whole names within the namespace."),
+    BOOL_OPTION("dryRun", VIEW_AT(is_dry), "false", "Print the topics and delete nothing."),
+    BOOL_OPTION("force", VIEW_AT(is_forced), "false",
                 "Also delete topics that are in use, and disconnect their clients."),
     VIEW_SPACE_OF_NAMES,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table request_table = VIEW_TABLE(request_options),
-                                    delete_table = VIEW_TABLE(delete_options);
+static const struct rt_option_table request_table = OPTION_TABLE("topics", request_options),
+                                    delete_table = OPTION_TABLE("topics", delete_options);
 
 const struct cli_command topics_command_create = {
     "create",        "Create a topic.",

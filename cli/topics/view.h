@@ -4,6 +4,7 @@
 
 #include "cli/admin/admin_session.h"
 #include "runtime/arena.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/text/pattern.h"
 
 // A command has only the flags of its option table. Other texts are NULL. Each table ends with
@@ -16,16 +17,11 @@ struct view_flags {
     bool is_json, has_internal, is_forced, is_pattern, is_dry, executes;
 };
 
-#define VIEW_OPTION(kind, label, member, preset, text)                              \
-    .name = (label), .type = (kind), .offset = offsetof(struct view_flags, member), \
-    .fallback = (preset), .help = (text)
-#define VIEW_TEXT(label, member, text) {VIEW_OPTION(RT_OPTION_TEXT, label, member, "", text)}
-#define VIEW_SWITCH(label, member, text) {VIEW_OPTION(RT_OPTION_BOOL, label, member, "false", text)}
-#define VIEW_JSON VIEW_SWITCH("json", is_json, "Print JSON instead of text.")
-#define VIEW_SPACE_OF_NAMES \
-    VIEW_TEXT("namespace", space, "-n: TENANT/NAMESPACE of short names, instead of public/default.")
-#define VIEW_TABLE(rows) \
-    {.name = "topics", .options = (rows), .count = sizeof(rows) / sizeof((rows)[0])}
+#define VIEW_AT(member) offsetof(struct view_flags, member)
+#define VIEW_JSON BOOL_OPTION("json", VIEW_AT(is_json), "false", "Print JSON instead of text.")
+#define VIEW_SPACE_OF_NAMES                      \
+    TEXT_OPTION("namespace", VIEW_AT(space), "", \
+                "-n: TENANT/NAMESPACE of short names, instead of public/default.")
 
 struct view {
     struct admin_session session;

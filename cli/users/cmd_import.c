@@ -3,6 +3,7 @@
 #include "cli/shared/unknown_word.h"
 #include "cli/users/import.h"
 #include "cli/users/users.h"
+#include "runtime/config/option_rows.h"
 
 static const char command_name[] = "users import";
 
@@ -49,28 +50,20 @@ static const struct {
 };
 enum { KIND_COUNT = sizeof(kinds) / sizeof(kinds[0]) };
 
-#define FLAG(label, kind, member, preset, text)                                                 \
-    {                                                                                           \
-        .name = (label), .type = (kind), .offset = offsetof(struct users_import_flags, member), \
-        .fallback = (preset), .help = (text)                                                    \
-    }
+#define AT(member) offsetof(struct users_import_flags, member)
 static const struct rt_option options[] = {
-    FLAG("namespace", RT_OPTION_TEXT, space, "public/default",
-         "-n: namespace that gets the rules."),
-    FLAG("dryRun", RT_OPTION_BOOL, is_dry_run, "false", "Print the report, and change nothing."),
-    FLAG("skipInvalid", RT_OPTION_BOOL, skips_invalid, "false",
-         "Import the rest if something has to be left out, even if that is a denial."),
-    {.name = "listener",
-     .type = RT_OPTION_INT,
-     .offset = offsetof(struct users_import_flags, listener),
-     .fallback = "0",
-     .max = UINT16_MAX,
-     .help =
-         "mosquitto: port of the listener whose files count, if listeners have different ones."},
-    FLAG("commandConfig", RT_OPTION_TEXT, command_config, "",
-         "Properties file of Kafka's tools, with the settings of TLS and SASL for the source."),
+    TEXT_OPTION("namespace", AT(space), "public/default", "-n: namespace that gets the rules."),
+    BOOL_OPTION("dryRun", AT(is_dry_run), "false", "Print the report, and change nothing."),
+    BOOL_OPTION("skipInvalid", AT(skips_invalid), "false",
+                "Import the rest if something has to be left out, even if that is a denial."),
+    INT_OPTION(
+        "listener", AT(listener), "0", 0, UINT16_MAX,
+        "mosquitto: port of the listener whose files count, if listeners have different ones."),
+    TEXT_OPTION(
+        "commandConfig", AT(command_config), "",
+        "Properties file of Kafka's tools, with the settings of TLS and SASL for the source."),
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = USERS_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("users", options);
 
 static int source_import(const struct users_import_flags *flags, const char *const *words,
                          size_t count) {

@@ -242,26 +242,29 @@ static int run_can(const struct cli_call *call) {
     return users_run(call, 3, 3, verdict_show);
 }
 
-#define SPACE_OPTION USERS_TEXT("namespace", space, "public/default", "-n: namespace of the rules.")
-#define JSON_OPTION USERS_SWITCH("json", is_json, "Print JSON.")
+#define SPACE_OPTION \
+    TEXT_OPTION("namespace", USERS_AT(space), "public/default", "-n: namespace of the rules.")
+#define JSON_OPTION BOOL_OPTION("json", USERS_AT(is_json), "false", "Print JSON.")
 
 static const struct rt_option list_options[] = {SPACE_OPTION, JSON_OPTION, ADMIN_ACCESS_OPTIONS};
 static const struct rt_option edit_options[] = {
     SPACE_OPTION,
-    USERS_SWITCH("prefix", is_prefix, "Kafka's ACL holds for all names that begin with this one."),
-    USERS_TEXT("from", host, "", "Kafka's ACL holds only for clients with this IP address."),
+    BOOL_OPTION("prefix", USERS_AT(is_prefix), "false",
+                "Kafka's ACL holds for all names that begin with this one."),
+    TEXT_OPTION("from", USERS_AT(host), "",
+                "Kafka's ACL holds only for clients with this IP address."),
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option can_options[] = {
     SPACE_OPTION,
-    USERS_TEXT("from", host, "", "IP address of the client."),
-    USERS_TEXT("clientId", client_id, "", "MQTT's id of the client."),
-    USERS_TEXT("routingKey", routing_key, "", "Routing key, for routing-key:EXCHANGE."),
-    USERS_TEXT("subscription", subscription, "", "Subscription of a consumer."),
+    TEXT_OPTION("from", USERS_AT(host), "", "IP address of the client."),
+    TEXT_OPTION("clientId", USERS_AT(client_id), "", "MQTT's id of the client."),
+    TEXT_OPTION("routingKey", USERS_AT(routing_key), "", "Routing key, for routing-key:EXCHANGE."),
+    TEXT_OPTION("subscription", USERS_AT(subscription), "", "Subscription of a consumer."),
     JSON_OPTION,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table list_table = USERS_TABLE(list_options),
-                                    edit_table = USERS_TABLE(edit_options),
-                                    can_table = USERS_TABLE(can_options);
+static const struct rt_option_table list_table = OPTION_TABLE("users", list_options),
+                                    edit_table = OPTION_TABLE("users", edit_options),
+                                    can_table = OPTION_TABLE("users", can_options);
 
 static const char rule_forms[] =
     "NAME is a user or a role, '*' for all, or ANONYMOUS. A RULE is one of:\n"

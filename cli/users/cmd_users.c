@@ -98,34 +98,33 @@ static int run_list(const struct cli_call *call) {
     return users_run(call, 0, 0, users_show);
 }
 
-#define NEW_PASSWORD_OPTION                              \
-    USERS_TEXT("newPasswordFile", new_password_file, "", \
-               "File whose first line is the new password.")
+#define NEW_PASSWORD_OPTION                                         \
+    TEXT_OPTION("newPasswordFile", USERS_AT(new_password_file), "", \
+                "File whose first line is the new password.")
 #define NEW_PASSWORD_ABOUT                                                                  \
     "The terminal asks for the new password, unless it comes from standard input or from\n" \
     "--new-password-file. --user and --password-file are your own login."
 
 static const char *const truths[] = {"unchanged", "true", "false", NULL};
 static const struct rt_option add_options[] = {
-    USERS_SWITCH("superuser", is_superuser, "The user may do everything."),
-    USERS_SWITCH("noPassword", has_no_password, "The user logs in by a token or a certificate."),
+    BOOL_OPTION("superuser", USERS_AT(is_superuser), "false", "The user may do everything."),
+    BOOL_OPTION("noPassword", USERS_AT(has_no_password), "false",
+                "The user logs in by a token or a certificate."),
     NEW_PASSWORD_OPTION, ADMIN_ACCESS_OPTIONS};
 static const struct rt_option passwd_options[] = {NEW_PASSWORD_OPTION, ADMIN_ACCESS_OPTIONS};
-static const struct rt_option set_options[] = {{.name = "superuser",
-                                                .type = RT_OPTION_CHOICE,
-                                                .offset = offsetof(struct users_flags, superuser),
-                                                .fallback = "unchanged",
-                                                .choices = truths,
-                                                .help = "Whether the user may do everything."},
+static const struct rt_option set_options[] = {CHOICE_OPTION("superuser", USERS_AT(superuser),
+                                                             "unchanged", truths,
+                                                             "Whether the user may do everything."),
                                                ADMIN_ACCESS_OPTIONS};
 static const struct rt_option remove_options[] = {ADMIN_ACCESS_OPTIONS};
 static const struct rt_option list_options[] = {
-    USERS_SWITCH("json", is_json, "Print JSON instead of a table."), ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table add_table = USERS_TABLE(add_options),
-                                    passwd_table = USERS_TABLE(passwd_options),
-                                    set_table = USERS_TABLE(set_options),
-                                    remove_table = USERS_TABLE(remove_options),
-                                    list_table = USERS_TABLE(list_options);
+    BOOL_OPTION("json", USERS_AT(is_json), "false", "Print JSON instead of a table."),
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table add_table = OPTION_TABLE("users", add_options),
+                                    passwd_table = OPTION_TABLE("users", passwd_options),
+                                    set_table = OPTION_TABLE("users", set_options),
+                                    remove_table = OPTION_TABLE("users", remove_options),
+                                    list_table = OPTION_TABLE("users", list_options);
 
 static const struct cli_command own[] = {
     {"add", "Add a user, who can log in by every protocol.", "NAME [FLAGS]", NEW_PASSWORD_ABOUT,

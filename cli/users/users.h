@@ -3,6 +3,7 @@
 #define GEMINGA_CLI_USERS_USERS_H
 
 #include "cli/admin/admin_session.h"
+#include "runtime/config/option_rows.h"
 
 // A command has only the flags of its option table.
 struct users_flags {
@@ -12,18 +13,7 @@ struct users_flags {
     bool is_superuser, has_no_password, is_json, is_prefix;
 };
 
-#define USERS_TEXT(label, member, preset, text)                                                  \
-    {                                                                                            \
-        .name = (label), .type = RT_OPTION_TEXT, .offset = offsetof(struct users_flags, member), \
-        .fallback = (preset), .help = (text)                                                     \
-    }
-#define USERS_SWITCH(label, member, text)                                                        \
-    {                                                                                            \
-        .name = (label), .type = RT_OPTION_BOOL, .offset = offsetof(struct users_flags, member), \
-        .fallback = "false", .help = (text)                                                      \
-    }
-#define USERS_TABLE(rows) \
-    { .name = "users", .options = (rows), .count = sizeof(rows) / sizeof((rows)[0]) }
+#define USERS_AT(member) offsetof(struct users_flags, member)
 
 struct users_run {
     struct admin_session session;
