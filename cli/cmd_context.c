@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/shared/client_conf.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/unknown_word.h"
 #include "client/auth_params.h"
@@ -284,13 +285,11 @@ static int run_context(const struct cli_call *call) {
     while (call->argc && verb < VERB_COUNT && strcmp(verbs[verb], call->argv[0]) != 0) verb++;
     if (verb == VERB_COUNT)
         return cli_refuse_word(command_name, "command", call->argv[0], verbs, VERB_COUNT);
-    struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct place place = {.machine = NULL};
     rt_err err = client_conf_folder(call->environment, &place.folder)
-                     ? rt_real_open(&machine, &place.machine, &place.why)
+                     ? cli_machine_open(&place.machine, &place.why)
                      : rt_why_set(&place.why, RT_EINVAL, "HOME is not set");
     if (!err) {
-        rt_real_start(place.machine);
         err = context_dispatch(&place, call);
         rt_real_close(place.machine);
     }

@@ -7,9 +7,9 @@
 #include "bookie/server/node/layout.h"
 #include "cli/init_files.h"
 #include "cli/shared/command.h"
+#include "cli/shared/machine.h"
 #include "cli/zk/zk_session.h"
 #include "runtime/config/option_rows.h"
-#include "runtime/latch.h"
 
 static const char command_name[] = "init";
 
@@ -96,11 +96,7 @@ static void start(struct rt_task *task) {
 static rt_err layout_make(struct zk_session *session, const char *root, struct making *making) {
     making->layout = (struct bookie_layout){.client = session->client, .root = root, .done = made};
     making->machine = session->machine;
-    making->made = rt_latch_new();
-    rt_task_init(&making->start, start, "init");
-    rt_post(session->loop, &making->start);
-    rt_latch_wait(making->made);
-    rt_latch_free(making->made);
+    cli_run_and_wait(session->loop, &making->start, start, &making->made);
     return making->err;
 }
 

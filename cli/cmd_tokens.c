@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/auth/tokens.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/unknown_word.h"
 #include "runtime/config/option_rows.h"
@@ -273,25 +274,18 @@ static rt_err run_validate(struct tool *tool) {
 
 static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool),
                     const struct pulsar_short *names, size_t name_count) {
-    const struct rt_log_options log_options = {.level = RT_LOG_ERROR};
-    struct rt_real_options options = {.loop_count = 1, .worker_count = 1};
     char none[] = "";  // of options that the command does not have
     struct tool tool = {
         .config = {none, none, none, none, none, none, none, none, none, none, false},
         .rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *))};
-    struct rt_log *log = NULL;
     int status = pulsar_config_load(call, command_name, names, name_count, &tool.config, tool.rest,
                                     &tool.rest_count);
     if (!status) {
-        rt_err err = rt_log_open(&log_options, &log, &tool.why);
-        options.log = log;
-        if (!err) err = rt_real_open(&options, &tool.machine, &tool.why);
+        rt_err err = cli_machine_open(&tool.machine, &tool.why);
         if (!err) {
-            rt_real_start(tool.machine);
             err = run(&tool);
             rt_real_close(tool.machine);
         }
-        if (log) rt_log_close(log);
         if (err)
             pulsar_complain(command_name, "%s",
                             tool.why.text[0] ? tool.why.text : rt_err_text(err));

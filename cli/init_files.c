@@ -6,6 +6,7 @@
 #include "broker/auth/user.h"
 #include "cli/init_plan.h"
 #include "cli/shared/client_conf.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/address.h"
 #include "runtime/digest/md5.h"
@@ -226,11 +227,8 @@ static rt_err files_write(struct init_plan *plan) {
 }
 
 static rt_err plan_run(struct init_plan *plan) {
-    const struct rt_real_options options = {
-        .loop_count = 1, .worker_count = 1, .logs_only_errors = true};
-    rt_err err = rt_real_open(&options, &plan->machine, &plan->why);
+    rt_err err = cli_machine_open(&plan->machine, &plan->why);
     if (err) return err;
-    rt_real_start(plan->machine);
     err = plan->config->renews ? init_secrets_write(plan) : files_write(plan);
     if (!err && plan->config->renews) printf("Running servers use the new files within 10 s.\n");
     rt_real_close(plan->machine);

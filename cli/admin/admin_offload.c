@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/admin/admin_special.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 
 // Finds the first message that stays on the bookies, as pulsar-admin does: the newest ledgers that

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "broker/types/admin_reply.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/arena.h"
-#include "runtime/real/real.h"
 #include "runtime/terminal.h"
 #include "runtime/json/write.h"
 
@@ -115,33 +115,23 @@ static void tls_fill(struct admin_session *session) {
 
 int admin_session_open(struct admin_session *session, const char *command,
                        const struct admin_access *access) {
-    const struct rt_log_options log = {.level = RT_LOG_ERROR};
-    struct rt_real_options machine = {.loop_count = 1, .worker_count = 1};
+    const struct pulsar_auth_flags login = {access->auth_plugin, access->auth_params, access->user,
+                                            access->password_file};
     struct rt_why why = {{0}};
     *session = (struct admin_session){.command = command, .access = access, .root = "/admin/v2"};
-    bool is_valid = url_normalize(session);
-    if (!is_valid)
+    if (!url_normalize(session)) {
         pulsar_complain(command,
                         "--admin-url is http://host:port or https://host:port, with further "
                         "host:port behind commas, not '%s'",
                         access->url);
-    if (is_valid) {
-        rt_err err =
-            pulsar_auth_read(&session->auth,
-                             (struct pulsar_auth_flags){access->auth_plugin, access->auth_params,
-                                                        access->user, access->password_file},
-                             &why);
-        if (!err) err = rt_log_open(&log, &session->log, &why);
-        machine.log = session->log;
-        if (!err) err = rt_real_open(&machine, &session->machine, &why);
-        if (!err) {
-            tls_fill(session);
-            rt_real_start(session->machine);
-            session->credentials =
-                http_credentials_open(session->machine, session->auth.plugin, session->auth.params);
-            return CLI_OK;
-        }
+    } else if (pulsar_auth_read(&session->auth, login, &why) ||
+               cli_machine_open(&session->machine, &why)) {
         pulsar_complain(command, "%s", why.text);
+    } else {
+        tls_fill(session);
+        session->credentials =
+            http_credentials_open(session->machine, session->auth.plugin, session->auth.params);
+        return CLI_OK;
     }
     admin_session_close(session);
     return CLI_USAGE;
@@ -150,7 +140,6 @@ int admin_session_open(struct admin_session *session, const char *command,
 void admin_session_close(struct admin_session *session) {
     if (session->credentials) http_credentials_close(session->credentials);
     if (session->machine) rt_real_close(session->machine);
-    if (session->log) rt_log_close(session->log);
     rt_buf_fini(&session->url);
     rt_buf_fini(&session->headers);
     rt_http_response_fini(&session->answer.response);

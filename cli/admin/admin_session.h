@@ -50,7 +50,6 @@ struct admin_session {
     const char *command;  // for error messages
     const struct admin_access *access;
     struct rt_machine *machine;
-    struct rt_log *log;
     struct rt_buf url;  // that of `access`, as the HTTP client takes it
     unsigned host_count, first_host;
     struct rt_tls tls;

@@ -6,7 +6,7 @@
 #include "broker/storage/backup/snapshot.h"
 #include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/standby_key.h"
 #include "cli/status/status.h"

@@ -8,11 +8,10 @@
 #include "broker/backup/verify.h"
 #include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
 #include "runtime/config/option_rows.h"
-#include "runtime/latch.h"
-#include "runtime/real/real.h"
 #include "runtime/text/time_text.h"
 
 // The listing has a short timeout, since it is what shows whether the location is right.
@@ -262,11 +261,7 @@ static void check_now(struct check *self) {
     if (self->verifies && backup_key_read_now(machine, self->flags.key_file, &self->key, &why)) {
         complain(self, why.text);
     } else {
-        self->ended = rt_latch_new();
-        rt_task_init(&self->task, check_begin, "backup.check");
-        rt_post(rt_machine_loop(machine, 0), &self->task);
-        rt_latch_wait(self->ended);
-        rt_latch_free(self->ended);
+        cli_run_and_wait(rt_machine_loop(machine, 0), &self->task, check_begin, &self->ended);
     }
     rt_real_close(machine);
 }

@@ -4,6 +4,7 @@
 
 #include "cli/backup/restore_dir.h"
 #include "cli/backup/restore_online.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
 #include "meta/server/move/marks.h"
@@ -11,8 +12,6 @@
 #include "proto/decimal.h"
 #include "runtime/config/option_rows.h"
 #include "runtime/file.h"
-#include "runtime/latch.h"
-#include "runtime/real/real.h"
 #include "runtime/text/time_text.h"
 
 struct restore_flags {
@@ -131,11 +130,7 @@ static rt_err fetch_now(struct run *run) {
     restore->instance = run->flags.instance[0] ? run->flags.instance : NULL;
     restore->accepts_missing = run->flags.accepts_missing;
     restore->done = on_fetched;
-    run->fetched = rt_latch_new();
-    rt_task_init(&run->task, fetch_begin, "restore.fetch");
-    rt_post(rt_machine_loop(run->machine, 0), &run->task);
-    rt_latch_wait(run->fetched);
-    rt_latch_free(run->fetched);
+    cli_run_and_wait(rt_machine_loop(run->machine, 0), &run->task, fetch_begin, &run->fetched);
     run->why = restore->why;
     return run->err;
 }

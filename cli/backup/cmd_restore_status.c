@@ -3,7 +3,7 @@
 
 #include "cli/admin/admin_session.h"
 #include "cli/backup/restore_online.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
 #include "runtime/terminal.h"

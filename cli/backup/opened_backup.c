@@ -9,7 +9,7 @@
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/types/pulsar_codes.h"
-#include "runtime/latch.h"
+#include "cli/shared/machine.h"
 
 static const char *const roots[] = {
     BROKER_TOPICS_ROOT "/", BROKER_PAGES_ROOT "/",        "/schemas/",
@@ -27,11 +27,7 @@ static void call_end(struct opened_backup *self, rt_err err) {
 }
 
 static rt_err loop_call_now(struct opened_backup *self, void (*begin)(struct rt_task *task)) {
-    self->ended = rt_latch_new();
-    rt_task_init(&self->task, begin, "restore.topics");
-    rt_post(rt_machine_loop(self->machine, 0), &self->task);
-    rt_latch_wait(self->ended);
-    rt_latch_free(self->ended);
+    cli_run_and_wait(rt_machine_loop(self->machine, 0), &self->task, begin, &self->ended);
     return self->err;
 }
 

@@ -8,10 +8,9 @@
 #include "bookie/server/node/shard_config.h"
 #include "bookie/server/store/view.h"
 #include "cli/shared/client_conf_file.h"
+#include "cli/shared/machine.h"
 #include "cli/zk/zk_words.h"
 #include "runtime/file.h"
-#include "runtime/log.h"
-#include "runtime/real/real.h"
 
 // ERROR MESSAGES
 
@@ -159,16 +158,6 @@ static rt_err disks_lock(struct bookie_tool *tool, struct rt_why *why) {
     return is_elsewhere ? dir_lock(tool, config->index_dir, why) : RT_OK;
 }
 
-static rt_err machine_open(struct bookie_tool *tool, struct rt_why *why) {
-    const struct rt_log_options log = {.level = RT_LOG_ERROR};
-    rt_err err = rt_log_open(&log, &tool->log, why);
-    if (err) return err;
-    const struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = tool->log};
-    err = rt_real_open(&machine, &tool->machine, why);
-    if (!err) rt_real_start(tool->machine);
-    return err;
-}
-
 static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
     rt_err err = RT_OK;
     if (tool->uses & BOOKIE_USES_METADATA) {
@@ -179,7 +168,7 @@ static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
         err = zk_session_open(&tool->session, &tool->session_options, why);
         tool->machine = tool->session.machine;
     } else if (tool->uses) {
-        err = machine_open(tool, why);
+        err = cli_machine_open(&tool->machine, why);
     }
     if (err || !(tool->uses & BOOKIE_USES_DISKS)) return err;
     err = disks_lock(tool, why);
@@ -195,7 +184,6 @@ static void used_close(struct bookie_tool *tool) {
         zk_session_close(&tool->session);
     } else if (tool->machine) {
         rt_real_close(tool->machine);
-        rt_log_close(tool->log);
     }
 }
 

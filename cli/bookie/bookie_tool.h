@@ -75,7 +75,6 @@ struct bookie_tool {
     struct zk_session session;
     struct zk_answer answer;  // result of the last metadata call
     struct rt_arena arena;    // lives until the command ends
-    struct rt_log *log;
     struct rt_dir_lock *locks[BOOKIE_DIRS_MAX + BOOKIE_JOURNALS_MAX + 1];
     unsigned lock_count;
 };

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
+#include "cli/shared/machine.h"
 #include "runtime/address.h"
-#include "runtime/latch.h"
 #include "runtime/stream.h"
 #include "runtime/tls/tls_failure.h"
 
@@ -115,11 +115,7 @@ rt_err bookie_wire_ask(const struct bookie_tool *tool, const char *address,
     if (err) return err;
     snprintf(whole, sizeof(whole), "tcp://%.300s", address);
     rt_buf_clear(&answer->packet);
-    query.done = rt_latch_new();
-    rt_task_init(&query.start, request_start, "bookie.ask");
-    rt_post(query.loop, &query.start);
-    rt_latch_wait(query.done);
-    rt_latch_free(query.done);
+    cli_run_and_wait(query.loop, &query.start, request_start, &query.done);
     if (query.tls) rt_tls_context_free(query.tls);
     if (query.err) return rt_why_set(why, query.err, "%s", query.reason);
     err = proto_bk_response_decode(rt_buf_bytes(&answer->packet), &answer->response);

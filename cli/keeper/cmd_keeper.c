@@ -9,11 +9,10 @@
 #include "cli/keeper/keeper_tier.h"
 #include "cli/servers/serving.h"
 #include "cli/shared/command.h"
+#include "cli/shared/machine.h"
 #include "runtime/config/option_rows.h"
 #include "runtime/file.h"
-#include "runtime/latch.h"
 #include "runtime/log.h"
-#include "runtime/real/real.h"
 
 static const char command_name[] = "keeper";
 
@@ -77,10 +76,6 @@ struct process {
     struct keeper_api api;
     struct keeper_ledgers ledgers;
     struct keeper_view bookies, metadata;
-    struct rt_task start;
-    struct rt_timer pause;
-    struct rt_latch *passed;
-    uint64_t pause_ns;
 };
 
 // Exits at once. The next `geminga keeper` repeats a step that was under way.
@@ -88,27 +83,6 @@ static void on_stop(struct rt_signals *signals, int number) {
     (void)signals;
     rt_log_info(command_name, "stopped signal=%d", number);
     quick_exit(CLI_OK);
-}
-
-// PAUSES
-
-static void pause_end(struct rt_timer *timer) {
-    rt_latch_open(rt_container_of(timer, struct process, pause)->passed);
-}
-
-static void pause_begin(struct rt_task *task) {
-    struct process *p = rt_container_of(task, struct process, start);
-    rt_timer_init(&p->pause, p->machine->loops[0], pause_end, "keeper.pause");
-    rt_timer_after(&p->pause, p->pause_ns);
-}
-
-static void pause_now(struct process *p, uint64_t pause_ns) {
-    p->pause_ns = pause_ns;
-    p->passed = rt_latch_new();
-    rt_task_init(&p->start, pause_begin, "keeper.pause");
-    rt_post(p->machine->loops[0], &p->start);
-    rt_latch_wait(p->passed);
-    rt_latch_free(p->passed);
 }
 
 // ROUNDS
@@ -150,7 +124,7 @@ static void reconcile_loop(struct process *p) {
         uint64_t pause_ns = rt_loop_clock(loop) - since_ns;
         uint64_t least_ns = pauses_ms[metadata > bookies ? metadata : bookies] * RT_NS_PER_MS;
         if (pause_ns > INTERVAL_MAX_S * RT_NS_PER_S) pause_ns = INTERVAL_MAX_S * RT_NS_PER_S;
-        pause_now(p, pause_ns > least_ns ? pause_ns : least_ns);
+        cli_pause_now(p->machine, (pause_ns > least_ns ? pause_ns : least_ns) / RT_NS_PER_MS);
     }
 }
 

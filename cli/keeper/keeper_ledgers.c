@@ -6,9 +6,9 @@
 
 #include "bookie/server/node/bk_config.h"
 #include "bookie/server/node/epoch.h"
+#include "cli/shared/machine.h"
 #include "runtime/address.h"
 #include "runtime/json/json.h"
-#include "runtime/latch.h"
 
 enum { SESSION_MS = 10000, RACKS_MIN = 2 };
 
@@ -27,11 +27,7 @@ static void call_end(struct call *call, rt_err err) {
 }
 
 static rt_err call_now(struct call *call, struct rt_loop *loop, void (*run)(struct rt_task *task)) {
-    call->ended = rt_latch_new();
-    rt_task_init(&call->task, run, "keeper.call");
-    rt_post(loop, &call->task);
-    rt_latch_wait(call->ended);
-    rt_latch_free(call->ended);
+    cli_run_and_wait(loop, &call->task, run, &call->ended);
     return call->err;
 }
 

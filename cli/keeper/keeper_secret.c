@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "cli/keeper/keeper_api.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "k8s/keeper/objects.h"
 #include "runtime/config/option_rows.h"
 #include "runtime/log.h"
-#include "runtime/real/real.h"
 #include "runtime/text/base64.h"
 
 static const char command_name[] = "keeper fill-secret";
@@ -65,23 +65,15 @@ static rt_err value_print(const struct secret_options *with, const json_t *kept,
 
 static rt_err secret_fill(const struct secret_options *with, json_t *data,
                           const char *const *environment, struct rt_why *why) {
-    const struct rt_log_options log_options = {.level = RT_LOG_ERROR};
-    struct rt_real_options real = {.loop_count = 1, .worker_count = 1};
     struct rt_machine *machine = NULL;
     struct keeper_api api;
     json_t *kept = NULL;
-    rt_err err = rt_log_open(&log_options, &real.log, why);
+    rt_err err = cli_machine_open(&machine, why);
     if (err) return err;
-    err = rt_real_open(&real, &machine, why);
-    if (!err) {
-        rt_real_start(machine);
-        err = keeper_api_init(&api, machine, with->api_server, with->account_dir, environment, why);
-        if (!err)
-            err = keeper_secret_fill(&api, with->namespace, with->name, json_incref(data), &kept,
-                                     why);
-        rt_real_close(machine);
-    }
-    rt_log_close(real.log);
+    err = keeper_api_init(&api, machine, with->api_server, with->account_dir, environment, why);
+    if (!err)
+        err = keeper_secret_fill(&api, with->namespace, with->name, json_incref(data), &kept, why);
+    rt_real_close(machine);
     if (!err && with->printed_key[0]) err = value_print(with, kept, why);
     json_decref(kept);
     return err;

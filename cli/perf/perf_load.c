@@ -14,7 +14,13 @@ static void on_stop(struct rt_signals *signals, int signal_number) {
     load->stop(load);
 }
 
-static void run_to_end(struct perf_load *load, struct rt_machine *machine) {
+rt_err perf_load_run(struct perf_load *load, struct rt_why *why) {
+    struct rt_machine *machine;
+    load->machine.loop_count = load->machine.worker_count = 1;
+    load->machine.logs_only_errors = true;
+    rt_signals_block();
+    rt_err err = rt_real_open(&load->machine, &machine, why);
+    if (err) return err;
     load->loop = rt_machine_loop(machine, 0);
     load->over = rt_latch_new();
     load->signals.on_stop = on_stop;
@@ -26,19 +32,7 @@ static void run_to_end(struct perf_load *load, struct rt_machine *machine) {
     rt_signals_stop(&load->signals);
     rt_latch_free(load->over);
     rt_real_close(machine);
-}
-
-rt_err perf_load_run(struct perf_load *load, struct rt_why *why) {
-    struct rt_log_options log = {.level = RT_LOG_ERROR};
-    struct rt_machine *machine;
-    load->machine.loop_count = load->machine.worker_count = 1;
-    rt_signals_block();
-    rt_err err = rt_log_open(&log, &load->machine.log, why);
-    if (err) return err;
-    err = rt_real_open(&load->machine, &machine, why);
-    if (!err) run_to_end(load, machine);
-    rt_log_close(load->machine.log);
-    return err;
+    return RT_OK;
 }
 
 void perf_meter_print(const struct perf_meter *meter, const char *name, bool json) {

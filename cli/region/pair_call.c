@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/standby_key.h"
 #include "runtime/digest/password_hash.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "cli/shared/http_fetch.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/unknown_word.h"
-#include "runtime/real/real.h"
 
 static const struct verb {
     const char *name, *method, *target;
@@ -66,16 +66,14 @@ static bool header_fill(struct rt_buf *header, const char *auth) {
 static int ask(const struct meta_request *query) {
     const char *admin = query->admin;
     char url[RT_HTTP_ADDRESS_SIZE];
-    struct rt_real_options options = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct rt_machine *machine;
     struct rt_why why = {{0}};
     struct http_answer answer;
     snprintf(url, sizeof(url), "http://%s", admin);
-    if (rt_real_open(&options, &machine, &why)) {
+    if (cli_machine_open(&machine, &why)) {
         fprintf(stderr, "geminga meta: %s\n", why.text);
         return CLI_FAILED;
     }
-    rt_real_start(machine);
     const struct rt_http_client_request request = {.method = query->method,
                                                    .url = url,
                                                    .target = (const char *)query->target.data,

@@ -8,9 +8,8 @@
 
 #include "cli/servers/meta_commands.h"
 #include "cli/shared/http_fetch.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "runtime/json/find.h"
-#include "runtime/real/real.h"
 #include "runtime/backoff.h"
 
 enum { STEP_SIZE = 300, REFUSED = 3 };
@@ -91,13 +90,11 @@ static int request_once(struct change *change) {
 
 int meta_members_change(const struct meta_request *query) {
     struct change change = {.query = query};
-    struct rt_real_options options = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct rt_why why = {{0}};
-    if (rt_real_open(&options, &change.machine, &why)) {
+    if (cli_machine_open(&change.machine, &why)) {
         fprintf(stderr, "geminga meta: %s\n", why.text);
         return CLI_FAILED;
     }
-    rt_real_start(change.machine);
     server_choose(&change, query->admin);
     struct rt_loop *loop = rt_machine_loop(change.machine, 0);
     uint64_t end_ns = rt_loop_clock(loop) + query->timeout_s * RT_NS_PER_S;

@@ -7,14 +7,13 @@
 #include "cli/servers/meta_commands.h"
 #include "cli/servers/meta_waits.h"
 #include "cli/servers/open_ports.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/unknown_word.h"
 #include "meta/server/move/export.h"
 #include "meta/server/move/import.h"
 #include "meta/server/node/zoo_config.h"
 #include "runtime/escape.h"
 #include "runtime/host.h"
-#include "runtime/real/real.h"
 
 enum { PATH_SIZE = 4096, ZOOKEEPER_BUFFER_SIZE = 0xfffff };
 // Polled because another process holds the lock.

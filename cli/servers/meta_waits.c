@@ -1,27 +1,10 @@
 #include "cli/servers/meta_waits.h"
 
+#include "cli/shared/machine.h"
 #include "runtime/arena.h"
-#include "runtime/latch.h"
 #include "runtime/stream.h"
 
 enum { PROBE_TIMEOUT_MS = 1000 };
-
-// A task of the first loop, which opens the latch when its work is done.
-struct wait {
-    struct rt_task start;
-    struct rt_loop *loop;
-    struct rt_latch *done;
-};
-
-static void wait_run(struct wait *wait, struct rt_machine *machine,
-                     void (*start)(struct rt_task *task)) {
-    wait->loop = rt_machine_loop(machine, 0);
-    wait->done = rt_latch_new();
-    rt_task_init(&wait->start, start, "meta.wait");
-    rt_post(wait->loop, &wait->start);
-    rt_latch_wait(wait->done);
-    rt_latch_free(wait->done);
-}
 
 struct probe {
     struct rt_conn conn;
@@ -32,7 +15,8 @@ struct probe {
 };
 
 struct probing {
-    struct wait wait;
+    struct rt_task start;
+    struct rt_latch *done;
     struct probe *probes;
     size_t count, open;
 };
@@ -50,7 +34,7 @@ static void on_probe_frame(struct rt_conn *conn, const struct rt_frame *frame) {
 static void on_probe_closed(struct rt_conn *conn, rt_err why) {
     struct probe *probe = rt_container_of(conn, struct probe, conn);
     *probe->result = probe->has_opened ? RT_OK : why;
-    if (--probe->probing->open == 0) rt_latch_open(probe->probing->wait.done);
+    if (--probe->probing->open == 0) rt_latch_open(probe->probing->done);
 }
 
 static void probes_begin(struct rt_task *task) {
@@ -60,10 +44,10 @@ static void probes_begin(struct rt_task *task) {
                                                  .on_closed = on_probe_closed};
     const struct rt_stream_options options = {.framing = RT_FRAMES_RAW,
                                               .open_timeout_ms = PROBE_TIMEOUT_MS};
-    struct probing *probing = rt_container_of(task, struct probing, wait.start);
+    struct probing *probing = rt_container_of(task, struct probing, start);
     for (size_t i = 0; i < probing->count; i++) {
         struct probe *probe = &probing->probes[i];
-        rt_conn_dial(&probe->conn, probing->wait.loop, probe->address, &events, &options);
+        rt_conn_dial(&probe->conn, rt_loop_current(), probe->address, &events, &options);
     }
 }
 
@@ -78,6 +62,6 @@ void meta_ports_probe_now(struct rt_machine *machine, const char *const *address
         probing.probes[i].address = rt_arena_print(&arena, "tcp://%s", addresses[i]);
         probing.probes[i].result = &results[i];
     }
-    wait_run(&probing.wait, machine, probes_begin);
+    cli_run_and_wait(rt_machine_loop(machine, 0), &probing.start, probes_begin, &probing.done);
     rt_arena_fini(&arena);
 }

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/shared/machine.h"
 #include "client/credentials.h"
 #include "runtime/address.h"
-#include "runtime/latch.h"
 
 struct fetch {
     struct rt_http_client client;
@@ -81,11 +81,7 @@ struct http_credentials {
 };
 
 static void call_wait(struct http_credentials *self, void (*run)(struct rt_task *task)) {
-    self->done = rt_latch_new();
-    rt_task_init(&self->task, run, "credentials");
-    rt_post(self->loop, &self->task);
-    rt_latch_wait(self->done);
-    rt_latch_free(self->done);
+    cli_run_and_wait(self->loop, &self->task, run, &self->done);
 }
 
 static void call_end(struct rt_task *task) {

@@ -6,8 +6,8 @@
 
 #include "cli/shared/client_conf.h"
 #include "cli/shared/client_conf_file.h"
+#include "cli/shared/machine.h"
 #include "runtime/host.h"
-#include "runtime/latch.h"
 #include "runtime/terminal.h"
 #include "runtime/text_file.h"
 #include "runtime/tls/tls_failure.h"
@@ -336,19 +336,6 @@ static void on_start(struct rt_task *task) {
     run->start(run);
 }
 
-static bool machine_open(struct pulsar_run *run) {
-    struct rt_why why = {{0}};
-    struct rt_log_options log = {.level = RT_LOG_ERROR};
-    rt_err err = rt_log_open(&log, &run->log, &why);
-    if (!err) {
-        struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = run->log};
-        err = rt_real_open(&machine, &run->machine, &why);
-        if (err) rt_log_close(run->log);
-    }
-    if (err) pulsar_complain(run->command, "%s", why.text);
-    return !err;
-}
-
 int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_access *access) {
     run->command = command;
     run->access = access;
@@ -369,20 +356,21 @@ int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_
     }
     pulsar_auth_set_certificate(&run->auth, &run->tls);
     rt_signals_block();
-    if (!machine_open(run)) return CLI_FAILED;
+    if (cli_machine_open(&run->machine, &why)) {
+        pulsar_complain(command, "%s", why.text);
+        return CLI_FAILED;
+    }
     run->loop = rt_machine_loop(run->machine, 0);
     run->over = rt_latch_new();
     run->signals.on_stop = on_stop;
     rt_task_init(&run->closed, on_closed, "cli closed");
     rt_task_init(&run->task, on_start, "cli start");
-    rt_real_start(run->machine);
     rt_post(run->loop, &run->task);
     rt_signals_start(&run->signals, run->loop);
     rt_latch_wait(run->over);
     rt_signals_stop(&run->signals);
     rt_latch_free(run->over);
     rt_real_close(run->machine);
-    rt_log_close(run->log);
     pulsar_auth_fini(&run->auth);
     return run->status;
 }

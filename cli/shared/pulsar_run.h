@@ -59,7 +59,6 @@ struct pulsar_short {
 struct pulsar_run {
     const char *command;  // for error messages
     struct rt_machine *machine;
-    struct rt_log *log;
     struct rt_loop *loop;
     struct client *client;
     const struct pulsar_access *access;

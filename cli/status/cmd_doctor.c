@@ -3,12 +3,12 @@
 #include <string.h>
 
 #include "cli/admin/admin_session.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/bundle.h"
 #include "cli/status/doctor.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/host.h"
-#include "runtime/real/real.h"
 
 enum { NODE_SILENCE_S = 5, BUNDLE_REQUEST_S = 10 };
 
@@ -68,14 +68,12 @@ static void show_program(void) {
 
 static int examine(const struct doctor_config *config, bool has_node) {
     struct doctor doctor = {.warnings = 0};
-    struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct rt_why why = {{0}};
-    rt_err err = rt_real_open(&machine, &doctor.machine, &why);
+    rt_err err = cli_machine_open(&doctor.machine, &why);
     if (err) {
         fprintf(stderr, "geminga doctor: %s\n", why.text);
         return CLI_FAILED;
     }
-    rt_real_start(doctor.machine);
     show_program();
     doctor_host(&doctor);
     doctor_disk(&doctor, config->data_dir);

@@ -5,7 +5,7 @@
 #include "broker/health/findings.h"
 #include "broker/health/survey.h"
 #include "broker/names/topic.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "runtime/arena.h"
 #include "runtime/loop.h"
 

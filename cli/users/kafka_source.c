@@ -4,12 +4,12 @@
 
 #include "broker/auth/hashes.h"
 #include "broker/listeners/kafka/security/acl_rules.h"
+#include "cli/shared/machine.h"
 #include "proto/decimal.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 #include "runtime/address.h"
 #include "runtime/digest/password_hash.h"
-#include "runtime/latch.h"
 #include "runtime/stream.h"
 #include "runtime/text/base64.h"
 #include "runtime/tls/tls_failure.h"
@@ -249,11 +249,7 @@ rt_err kafka_source_acls(const struct kafka_source *source, struct rt_machine *m
     if (source->mechanism && !self.scram && strcmp(source->mechanism, "PLAIN") != 0)
         return rt_why_set(why, RT_EACCESS,
                           "sasl.mechanism has to be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
-    self.done = rt_latch_new();
-    rt_task_init(&self.start, exchange_start, "kafka.ask");
-    rt_post(self.loop, &self.start);
-    rt_latch_wait(self.done);
-    rt_latch_free(self.done);
+    cli_run_and_wait(self.loop, &self.start, exchange_start, &self.done);
     *response = self.response;
     return self.response ? RT_OK : self.err;
 }

@@ -2,8 +2,7 @@
 
 #include <string.h>
 
-#include "runtime/latch.h"
-#include "runtime/real/real.h"
+#include "cli/shared/machine.h"
 
 enum { OPEN_MS_MAX = 4000 };
 
@@ -85,36 +84,16 @@ static void open_run(struct rt_task *task) {
         rt_latch_open(session->waiting);
 }
 
-static rt_err machine_open(struct zk_session *session, struct rt_why *why) {
-    struct rt_log_options log = {.level = RT_LOG_ERROR};
-    rt_err err = rt_log_open(&log, &session->log, why);
-    if (err) return err;
-    struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = session->log};
-    err = rt_real_open(&machine, &session->machine, why);
-    if (err) rt_log_close(session->log);
-    return err;
-}
-
-static void machine_close(struct zk_session *session) {
-    rt_real_close(session->machine);
-    rt_log_close(session->log);
-}
-
 rt_err zk_session_open(struct zk_session *session, const struct zk_session_options *options,
                        struct rt_why *why) {
     *session = (struct zk_session){.options = options, .why = why, .owner = {.name = "zk"}};
-    rt_err err = machine_open(session, why);
+    rt_err err = cli_machine_open(&session->machine, why);
     if (err) return err;
     session->loop = rt_machine_loop(session->machine, 0);
     rt_task_init(&session->closed, closed_run, "zk closed");
-    rt_task_init(&session->task, open_run, "zk open");
-    session->waiting = rt_latch_new();
-    rt_real_start(session->machine);
-    rt_post(session->loop, &session->task);
-    rt_latch_wait(session->waiting);
-    rt_latch_free(session->waiting);
+    cli_run_and_wait(session->loop, &session->task, open_run, &session->waiting);
     if (!session->open_err) return RT_OK;
-    machine_close(session);
+    rt_real_close(session->machine);
     if (!session->timed_out) return session->open_err;  // the list of servers is invalid
     return rt_why_set(why, RT_EUNREACHABLE, "metadata service at %s cannot be reached: %s%s",
                       options->servers, session->open_reason.text,
@@ -131,13 +110,9 @@ static void close_run(struct rt_task *task) {
 // If a call timed out, the client is already closed.
 void zk_session_close(struct zk_session *session) {
     if (!session->timed_out) {
-        session->waiting = rt_latch_new();
-        rt_task_init(&session->task, close_run, "zk close");
-        rt_post(session->loop, &session->task);
-        rt_latch_wait(session->waiting);
-        rt_latch_free(session->waiting);
+        cli_run_and_wait(session->loop, &session->task, close_run, &session->waiting);
     }
-    machine_close(session);
+    rt_real_close(session->machine);
 }
 
 // CALLS
@@ -206,11 +181,7 @@ void zk_session_call(struct zk_session *session, const struct proto_zk_request *
     answer->zk_err = 0;
     if (session->timed_out) return;
     struct call call = {.session = session, .request = request, .watch = watch, .answer = answer};
-    session->waiting = rt_latch_new();
-    rt_task_init(&call.start, call_run, "zk call");
-    rt_post(session->loop, &call.start);
-    rt_latch_wait(session->waiting);
-    rt_latch_free(session->waiting);
+    cli_run_and_wait(session->loop, &call.start, call_run, &session->waiting);
 }
 
 void zk_answer_fini(struct zk_answer *answer) {

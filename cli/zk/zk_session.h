@@ -26,7 +26,6 @@ struct zk_session_options {
 struct zk_session {
     struct rt_machine *machine;
     struct rt_loop *loop;
-    struct rt_log *log;
     struct meta_client *client;
     struct meta_client_owner owner;
     struct rt_latch *waiting;  // latch of the call in progress
