@@ -46,7 +46,7 @@ gem_program(geminga ""
     servers/cmd_autorecovery.c servers/cmd_bookie.c servers/cmd_broker.c servers/cmd_meta.c
     servers/cmd_mqtt_front.c
     servers/cmd_proxy.c
-    servers/standalone_listeners.c servers/stateless.c
+    servers/standalone_listeners.c servers/process.c servers/stateless.c
     servers/cmd_standalone.c servers/loops.c servers/meta_commands.c servers/meta_members.c servers/serving.c
     servers/meta_move.c servers/meta_waits.c
     servers/changed_defaults.c

@@ -1,13 +1,12 @@
 // `geminga autorecovery`: replicates the ledgers of lost bookies to other bookies.
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "bookie/client/autorecovery/autorecovery.h"
 #include "bookie/server/node/bk_config.h"
 #include "cli/servers/cmd_autorecovery.h"
 #include "cli/servers/open_ports.h"
-#include "cli/servers/serving.h"
+#include "cli/servers/process.h"
 #include "cli/shared/command.h"
 #include "runtime/address.h"
 #include "runtime/config/option_rows.h"
@@ -15,9 +14,7 @@
 #include "runtime/http/http.h"
 #include "runtime/http/http_gate.h"
 #include "runtime/http/metrics_http.h"
-#include "runtime/latch.h"
 #include "runtime/log.h"
-#include "runtime/real/real.h"
 
 static const char command_name[] = "autorecovery";
 
@@ -119,16 +116,13 @@ static_assert(RECOVERY_DELAY_DEFAULT_MS == 30000, "the default of lostBookieReco
 static const struct rt_option_table table = {
     .name = "autorecovery", .options = options, .count = OPTION_COUNT};
 
-struct process;
-
 enum { RECOVERER_ID_SIZE = 512 };
 
 // Everything that a process needs to run auto-recovery, alone or beside a bookie.
 struct cli_recovery {
     struct settings settings;
-    // Called when the metadata service refuses us; may be NULL.
-    void (*refused)(struct cli_recovery *recovery);
-    struct process *process;  // used by `refused`
+    // Fails if the metadata service refuses us. NULL beside a bookie.
+    struct cli_process *process;
     struct autorecovery autorecovery;
     struct autorecovery_options options;
     char id[RECOVERER_ID_SIZE];
@@ -136,20 +130,13 @@ struct cli_recovery {
 };
 
 struct process {
+    struct cli_process base;
     struct bookie_config bookie;  // only its TLS, logins and port for metrics are used
     struct cli_recovery *recovery;
-    struct rt_log *log;
-    struct rt_machine *machine;
-    struct rt_signals signals;
-    struct rt_task start, closed, refused;
-    struct rt_timer limit;
-    struct rt_latch *stopped;
-    struct rt_why why;
-    rt_err err;
+    struct rt_task closed;
     struct rt_http_server *http, *metrics_tls;
     struct rt_http_gate http_gate;
     struct rt_http_closing http_closing;
-    bool is_stopping, is_over, is_closed, has_failed;
 };
 
 // HTTP
@@ -166,8 +153,8 @@ static const struct rt_http_route routes[] = {
 static rt_err http_open(struct process *p) {
     char address[300];
     const struct settings *settings = &p->recovery->settings;
-    rt_err err = rt_metrics_port_open_now(&p->bookie.values.metrics_tls, p->machine->loops[0],
-                                          &p->metrics_tls, &p->why);
+    rt_err err = rt_metrics_port_open_now(&p->bookie.values.metrics_tls, p->base.loop,
+                                          &p->metrics_tls, &p->base.why);
     if (err || !settings->http_enabled) return err;
     rt_address_print(address, sizeof(address), "tcp", settings->http_host,
                      (unsigned)settings->http_port);
@@ -175,31 +162,14 @@ static rt_err http_open(struct process *p) {
                                          .route_count = sizeof(routes) / sizeof(routes[0]),
                                          .sites = {.own_name = settings->advertised_address,
                                                    .allowed = settings->http_allowed_origins}};
-    err = rt_http_gate_open(&p->http_gate, p->machine->loops[0], address, &p->http, &p->why);
-    return err ? rt_why_prefix(&p->why, err, "httpServerPort") : RT_OK;
+    err = rt_http_gate_open(&p->http_gate, p->base.loop, address, &p->http, &p->base.why);
+    return err ? rt_why_prefix(&p->base.why, err, "httpServerPort") : RT_OK;
 }
 
 // STOPPING: waits for the step in progress, but at most STOP_MS.
 
-// Lets the main thread end the process. After the first call the loop does not touch the latch
-// again, because the main thread frees it.
-static void process_end(struct process *p, bool is_closed) {
-    if (p->is_over) return;
-    p->is_over = true;
-    p->is_closed = is_closed;
-    rt_latch_open(p->stopped);
-}
-
 static void on_all_closed(struct rt_task *task) {
-    struct process *p = rt_container_of(task, struct process, closed);
-    rt_timer_cancel(&p->limit);
-    process_end(p, true);
-}
-
-static void stop_timeout_fire(struct rt_timer *timer) {
-    struct process *p = rt_container_of(timer, struct process, limit);
-    rt_log_warn(command_name, "stopped before the current operation was complete");
-    process_end(p, false);
+    cli_process_end(&rt_container_of(task, struct process, closed)->base, true);
 }
 
 static void next_server_close(struct rt_http_closing *closing) {
@@ -211,39 +181,19 @@ static void next_server_close(struct rt_http_closing *closing) {
     rt_http_server_close(server, closing);
 }
 
-static void stop(struct process *p) {
-    if (p->is_stopping) return;
-    p->is_stopping = true;
+static void stop(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
     rt_task_init(&p->closed, on_all_closed, "autorecovery.closed");
-    rt_timer_init(&p->limit, p->machine->loops[0], stop_timeout_fire, "autorecovery.limit");
-    rt_timer_after(&p->limit, STOP_MS * RT_NS_PER_MS);
+    cli_process_limit_stop(base, STOP_MS, "stopped before the current operation was complete");
     next_server_close(&p->http_closing);
-}
-
-static void on_stop(struct rt_signals *signals, int number) {
-    rt_log_info(command_name, "stopping signal=%d", number);
-    stop(rt_container_of(signals, struct process, signals));
-}
-
-static void on_stop_task(struct rt_task *task) {
-    stop(rt_container_of(task, struct process, refused));
-}
-
-static void on_recovery_refused(struct cli_recovery *recovery) {
-    struct process *p = recovery->process;
-    if (p->has_failed) return;
-    p->has_failed = true;
-    rt_task_init(&p->refused, on_stop_task, "autorecovery.refused");
-    rt_defer(p->machine->loops[0], &p->refused);
 }
 
 // RUNNING
 
-static void on_start(struct rt_task *task) {
-    struct process *p = rt_container_of(task, struct process, start);
-    p->recovery->process = p;
-    p->recovery->refused = on_recovery_refused;
-    p->err = cli_recovery_start(p->recovery, NULL, p->machine->loops[0], &p->why);
+static rt_err recovery_start(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
+    p->recovery->process = base;
+    return cli_recovery_start(p->recovery, NULL, base->loop, &base->why);
 }
 
 static void open_ports_log(const struct process *p, unsigned http_port) {
@@ -254,26 +204,18 @@ static void open_ports_log(const struct process *p, unsigned http_port) {
 }
 
 static rt_err serve(struct process *p, const struct rt_config_source *source) {
-    rt_err err = cli_log_open(source, &p->log, &p->why);
-    const struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = p->log};
-    if (!err) err = rt_real_open(&machine, &p->machine, &p->why);
+    const struct rt_real_options machine = {.loop_count = 1, .worker_count = 1};
+    rt_err err = cli_process_open(&p->base, source, machine);
+    if (!err) err = http_open(p);
     if (err) return err;
-    err = http_open(p);
-    if (err) return err;
-    p->stopped = rt_latch_new();
-    p->signals = (struct rt_signals){.on_stop = on_stop};
     const unsigned http_port = p->http ? rt_http_server_port(p->http) : 0;
-    rt_real_start(p->machine);
-    rt_task_init(&p->start, on_start, command_name);
-    rt_real_call(p->machine->loops[0], &p->start);
-    if (p->err) return p->err;
-    rt_signals_start(&p->signals, p->machine->loops[0]);
+    err = cli_process_start(&p->base, recovery_start);
+    if (err) return err;
     open_ports_log(p, http_port);
     printf("geminga autorecovery is running metadata=%s%s pid=%d http=%u\n", p->recovery->servers,
            p->recovery->root, rt_process_id(), http_port);
     fflush(stdout);
-    cli_serve_until(p->stopped, p->machine);
-    rt_signals_stop(&p->signals);
+    cli_process_wait(&p->base);
     return RT_OK;
 }
 
@@ -299,7 +241,7 @@ static rt_err settings_load(struct settings *settings, const struct rt_config_so
 static void on_refused(struct autorecovery *autorecovery, const char *problem) {
     struct cli_recovery *self = rt_container_of(autorecovery, struct cli_recovery, autorecovery);
     fprintf(stderr, "geminga autorecovery: %s\n", problem);
-    if (self->refused) self->refused(self);
+    if (self->process) cli_process_fail(self->process);
 }
 
 static rt_err spread_fill(struct cli_recovery *self, struct rt_why *why) {
@@ -399,12 +341,12 @@ static rt_err security_load(struct process *p, const struct rt_config_source *so
     rt_err err = rt_config_load(&bookie_options, &p->bookie.values, &keys, &report, NULL, NULL);
     if (err) cli_print_report(command_name, &report);
     rt_config_report_fini(&report);
-    if (err) return rt_why_set(&p->why, err, "the keys for TLS and logins cannot be read");
+    if (err) return rt_why_set(&p->base.why, err, "the keys for TLS and logins cannot be read");
     p->bookie.root = rt_strdup(p->recovery->root);
-    err = bookie_config_security_finish(&p->bookie, &p->why);
+    err = bookie_config_security_finish(&p->bookie, &p->base.why);
     if (err) return err;
     security_set(p->recovery, &p->bookie);
-    return bookie_config_client_check_now(&p->bookie, &p->why);
+    return bookie_config_client_check_now(&p->bookie, &p->base.why);
 }
 
 rt_err cli_recovery_load(const struct rt_config_source *source, const struct bookie_config *bookie,
@@ -436,29 +378,22 @@ void cli_recovery_free(struct cli_recovery *recovery) {
 
 static int serve_with(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
+    p->base = (struct cli_process){.name = command_name, .stop = stop};
     rt_signals_block();
     struct rt_config_report report = {0};
-    rt_err err = recovery_load(source, &p->recovery, &report, &p->why);
+    rt_err err = recovery_load(source, &p->recovery, &report, &p->base.why);
     bool is_refused = err && report.errors;
     cli_print_report(command_name, &report);
     rt_config_report_fini(&report);
     if (is_refused) return CLI_USAGE;
     if (!err) err = security_load(p, source);
     if (!err) err = serve(p, source);
-    if (err) {
-        fprintf(stderr, "geminga autorecovery: %s\n", p->why.text);
-        return CLI_FAILED;
-    }
-    const int result = p->has_failed ? CLI_FAILED : CLI_OK;
-    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
-    if (!p->is_closed) quick_exit(result);
-    rt_real_close(p->machine);
-    rt_log_close(p->log);
-    rt_latch_free(p->stopped);
+    if (err) return cli_process_refuse(&p->base);
+    const int status = cli_process_close(&p->base);
     cli_recovery_free(p->recovery);
     bookie_config_fini(&p->bookie);
     rt_free(p);
-    return result;
+    return status;
 }
 
 static int run_autorecovery(const struct cli_call *call) {

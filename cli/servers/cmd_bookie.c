@@ -1,7 +1,6 @@
 // `geminga bookie`: a bookie that is configured by a bookkeeper.conf.
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "bookie/repair/repairer.h"
@@ -11,54 +10,34 @@
 #include "cli/servers/changed_defaults.h"
 #include "cli/servers/loops.h"
 #include "cli/servers/open_ports.h"
-#include "cli/servers/serving.h"
+#include "cli/servers/process.h"
 #include "cli/servers/sizing.h"
 #include "cli/shared/command.h"
 #include "runtime/address.h"
 #include "runtime/config/config_stated.h"
 #include "runtime/host.h"
-#include "runtime/latch.h"
 #include "runtime/log.h"
-#include "runtime/metrics/machine_metrics.h"
-#include "runtime/metrics/process_metrics.h"
-#include "runtime/real/real.h"
 
 static const char command_name[] = "bookie";
 
 enum { STOP_MS = 2000 };
 
 struct process {
+    struct cli_process base;
     struct rt_config_report report;
     struct cli_open_ports open_ports;
     struct bookie_config config;
     char host[RT_HOST_TEXT_SIZE];
-    struct rt_log *log;
-    struct rt_machine *machine;
     struct bookie_node *node;
     struct ledger_repairer repairer;
     struct cli_recovery *recovery;  // set if autoRecoveryDaemonEnabled, else NULL
     struct rt_http_owner owner;
-    struct rt_signals signals;
-    struct rt_task closed, said, recovery_stopped;
-    struct rt_timer limit;
-    struct rt_latch *stopped;
-    bool closing, has_failed, is_over, is_closed;
+    struct rt_task closed, recovery_stopped;
     bool recovery_runs, repairer_is_closed;
 };
 
-// Lets the main thread end the process. After the first call the loop does not touch the latch
-// again, because the main thread frees it.
-static void process_end(struct process *p, bool is_closed) {
-    if (p->is_over) return;
-    p->is_over = true;
-    p->is_closed = is_closed;
-    rt_latch_open(p->stopped);
-}
-
 static void end_if_closed(struct process *p) {
-    if (!p->repairer_is_closed || p->recovery_runs) return;
-    rt_timer_cancel(&p->limit);
-    process_end(p, true);
+    if (p->repairer_is_closed && !p->recovery_runs) cli_process_end(&p->base, true);
 }
 
 static void on_repairer_closed(struct rt_task *task) {
@@ -73,24 +52,18 @@ static void on_recovery_stopped(struct rt_task *task) {
     end_if_closed(p);
 }
 
-static void stop_timeout_fire(struct rt_timer *timer) {
-    process_end(rt_container_of(timer, struct process, limit), false);
-}
-
 // Closing the repairer may have to wait for a metadata service that is away, so it is limited to
 // STOP_MS.
 static void on_node_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_log_info("bookie", "stopped");
-    rt_timer_init(&p->limit, p->machine->loops[0], stop_timeout_fire, "bookie.limit");
-    rt_timer_after(&p->limit, STOP_MS * RT_NS_PER_MS);
+    cli_process_limit_stop(&p->base, STOP_MS, NULL);
     rt_task_init(&p->closed, on_repairer_closed, "bookie.repairer_closed");
     ledger_repairer_close(&p->repairer, &p->closed);
 }
 
-static void stop(struct process *p) {
-    if (p->closing) return;
-    p->closing = true;
+static void stop(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
     if (p->recovery_runs) {
         rt_task_init(&p->recovery_stopped, on_recovery_stopped, "bookie.recovery_stopped");
         cli_recovery_stop(p->recovery, &p->recovery_stopped);
@@ -99,39 +72,21 @@ static void stop(struct process *p) {
     bookie_node_close(p->node, &p->closed);
 }
 
-static void on_stop(struct rt_signals *signals, int number) {
-    struct process *p = rt_container_of(signals, struct process, signals);
-    rt_log_info("bookie", "stopping signal=%d", number);
-    stop(p);
-}
-
-static void on_reload(struct rt_signals *signals) {
-    rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
-}
-
-static void on_stop_task(struct rt_task *task) {
-    stop(rt_container_of(task, struct process, said));
-}
-
-// The log contains the reason. The process ends, so that its supervisor (systemd, Kubernetes)
-// notices.
+// The log contains the reason.
 static void on_failed(struct bookie_node *node, rt_err err, const char *what) {
     struct process *p = rt_container_of(bookie_node_owner(node), struct process, owner);
     if (err == RT_EINVAL)  // `what` names the value and what to do
         fprintf(stderr, "geminga bookie: %s\n", what);
     else
         fprintf(stderr, "geminga bookie: %s: %s\n", what, rt_err_text(err));
-    p->has_failed = true;
-    cli_failure_deadline_start();
-    rt_task_init(&p->said, on_stop_task, "bookie.stop");
-    rt_defer(p->machine->loops[0], &p->said);
+    if (cli_process_fail(&p->base)) cli_failure_deadline_start();
 }
 
 static void recovery_start(struct process *p) {
     struct rt_why why = {{0}};
-    if (!p->recovery || p->closing) return;
+    if (!p->recovery || p->base.is_stopping) return;
     p->recovery_runs =
-        !cli_recovery_start(p->recovery, bookie_node_id(p->node), p->machine->loops[0], &why);
+        !cli_recovery_start(p->recovery, bookie_node_id(p->node), p->base.loop, &why);
     if (!p->recovery_runs)
         rt_log_error("bookie", "auto-recovery does not run reason=\"%s\"", why.text);
 }
@@ -177,16 +132,6 @@ static void on_serving(struct bookie_node *node) {
     recovery_start(p);
 }
 
-static void serve(struct process *p) {
-    p->stopped = rt_latch_new();
-    p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
-    rt_real_start(p->machine);
-    rt_signals_start(&p->signals, p->machine->loops[0]);
-    cli_serve_until(p->stopped, p->machine);
-    rt_signals_stop(&p->signals);
-    rt_latch_free(p->stopped);
-}
-
 // Replaces the name of a network interface by its address. The host name is built like
 // BookKeeper's: the address, or with useHostNameAsBookieID the canonical name of that address.
 static rt_err host_find(struct process *p, struct rt_why *why) {
@@ -216,7 +161,7 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
         .security = p->config.security,
         .bookie_tls = bookie_config_client_tls(&p->config),
         .session_timeout_ms = p->config.values.zk_timeout_ms};
-    unsigned shards = bookie_shards_advised(&p->config, p->machine->loop_count);
+    unsigned shards = bookie_shards_advised(&p->config, p->base.machine->loop_count);
     const struct bookie_node_options options = {.config = &p->config,
                                                 .version = cli_version(),
                                                 .host = p->host,
@@ -227,18 +172,16 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
                                                 .failed = on_failed,
                                                 .serving = on_serving,
                                                 .owner = &p->owner};
-    struct rt_machine_metrics *machine = rt_machine_metrics_new(p->machine);
-    struct rt_process_metrics *process = rt_process_metrics_new(p->machine, cli_version());
-    ledger_repairer_init(&p->repairer, p->machine->loops[0], &repairer);
-    rt_err err = bookie_node_open_now(p->machine, &options, &p->node, why);
-    if (!err) serve(p);
-    rt_process_metrics_free(process);
-    rt_machine_metrics_free(machine);
-    return err;
+    cli_process_add_metrics(&p->base);
+    ledger_repairer_init(&p->repairer, p->base.loop, &repairer);
+    rt_err err = bookie_node_open_now(p->base.machine, &options, &p->node, why);
+    if (err) return err;
+    rt_real_start(p->base.machine);
+    cli_process_wait(&p->base);
+    return RT_OK;
 }
 
-static rt_err machine_open(struct process *p, const struct rt_config_source *source,
-                           struct rt_why *why) {
+static rt_err machine_open(struct process *p, const struct rt_config_source *source) {
     unsigned loop_count = cli_loops(p->config.values.loops);
     struct rt_real_options machine = {
         .loop_count = loop_count,
@@ -246,9 +189,7 @@ static rt_err machine_open(struct process *p, const struct rt_config_source *sou
         .no_accept_keepalive = !p->config.values.server_keepalive,
         .no_dial_keepalive = !p->config.values.client_keepalive,
     };
-    rt_err err = cli_log_open(source, &p->log, why);
-    machine.log = p->log;
-    return err ? err : rt_real_open(&machine, &p->machine, why);
+    return cli_process_open(&p->base, source, machine);
 }
 
 // AUTO-RECOVERY beside the bookie reads the same file and environment, and those flags that concern
@@ -307,10 +248,10 @@ static rt_err recovery_load(struct process *p, const struct rt_config_source *so
     return rt_why_prefix(why, err, "auto-recovery (autoRecoveryDaemonEnabled=false turns it off)");
 }
 
-// If opening fails half-way, the process exits at once and the system frees what was opened.
 static int serve_with(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
-    struct rt_why why = {{0}};
+    p->base = (struct cli_process){.name = command_name, .stop = stop};
+    struct rt_why *why = &p->base.why;
     rt_signals_block();
     p->owner.name = command_name;
     if (bookie_config_load(source, &p->config, &p->report)) {
@@ -318,12 +259,12 @@ static int serve_with(const struct rt_config_source *source) {
         return CLI_USAGE;
     }
     cli_size_bookie(&p->config.values, source, &p->report);
-    rt_err err = bookie_config_directories_check(&p->config, &why);
-    if (!err) err = host_find(p, &why);
-    if (!err && p->config.values.auto_recovery) err = recovery_load(p, source, &why);
-    if (!err) err = machine_open(p, source, &why);
-    if (!err) err = bookie_config_server_check_now(&p->config, &why);
-    if (!err) err = addresses_check(&p->config, source, &why);
+    rt_err err = bookie_config_directories_check(&p->config, why);
+    if (!err) err = host_find(p, why);
+    if (!err && p->config.values.auto_recovery) err = recovery_load(p, source, why);
+    if (!err) err = machine_open(p, source);
+    if (!err) err = bookie_config_server_check_now(&p->config, why);
+    if (!err) err = addresses_check(&p->config, source, why);
     open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
         cli_print_report(command_name, &p->report);
@@ -334,21 +275,14 @@ static int serve_with(const struct rt_config_source *source) {
         cli_log_report(&p->report);
         cli_changed_defaults_log(CLI_DEFAULTS_OF_BOOKIE, &bookie_options, &p->config.values,
                                  source);
-        err = node_run(p, &why);
+        err = node_run(p, why);
     }
-    if (err) {
-        fprintf(stderr, "geminga bookie: %s\n", why.text);
-        return CLI_FAILED;
-    }
-    int status = p->has_failed ? CLI_FAILED : CLI_OK;
-    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
-    if (!p->is_closed) quick_exit(status);
-    rt_real_close(p->machine);
+    if (err) return cli_process_refuse(&p->base);
+    const int status = cli_process_close(&p->base);
     if (p->recovery) cli_recovery_free(p->recovery);
     bookie_config_fini(&p->config);
     cli_open_ports_fini(&p->open_ports);
     rt_config_report_fini(&p->report);
-    rt_log_close(p->log);
     rt_free(p);
     return status;
 }

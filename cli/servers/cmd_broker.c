@@ -1,7 +1,6 @@
 // `geminga broker`: a broker that is configured by a broker.conf.
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "broker/config/functions.h"
@@ -13,16 +12,12 @@
 #include "cli/servers/changed_defaults.h"
 #include "cli/servers/loops.h"
 #include "cli/servers/open_ports.h"
-#include "cli/servers/serving.h"
+#include "cli/servers/process.h"
 #include "cli/servers/sizing.h"
 #include "cli/shared/command.h"
 #include "runtime/address.h"
 #include "runtime/host.h"
-#include "runtime/latch.h"
 #include "runtime/log.h"
-#include "runtime/metrics/machine_metrics.h"
-#include "runtime/metrics/process_metrics.h"
-#include "runtime/real/real.h"
 
 static const char command_name[] = "broker";
 
@@ -38,43 +33,28 @@ enum {
 };
 
 struct process {
+    struct cli_process base;
     struct rt_config_report report;
     struct broker_config config;
     char host[RT_HOST_TEXT_SIZE];
     struct cli_open_ports open_ports;
     struct rt_buf changed_defaults;
-    struct rt_log *log;
-    struct rt_machine *machine;
     struct broker_admin *admin;
     struct rt_tls tls;  // for HTTPS
     struct broker_supervisor broker;
-    struct rt_signals signals;
-    struct rt_why why;
-    rt_err err;
-    struct rt_task start, node_closed, admin_closed, said, asked;
-    struct rt_latch *stopped;
+    struct rt_task node_closed, admin_closed, asked;
     struct rt_timer limit;  // runs while the broker closes
     uint64_t stopping_ns;   // start of closing
     unsigned topics_left;   // while the broker closes
     uint64_t progress_ns;   // when topics_left changed last
-    bool closing, is_over, is_closed, has_failed;
 };
 
 // STOPPING
 
-// Lets the main thread end the process. After the first call the loop does not touch the latch
-// again, because the main thread frees it.
-static void process_end(struct process *p, bool is_closed) {
-    if (p->is_over) return;
-    p->is_over = true;
-    p->is_closed = is_closed;
-    rt_latch_open(p->stopped);
-}
-
 static void on_admin_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, admin_closed);
     rt_log_info(command_name, "stopped");
-    process_end(p, true);
+    cli_process_end(&p->base, true);
 }
 
 static void on_node_closed(struct rt_task *task) {
@@ -108,53 +88,40 @@ static void stop_timeout_fire(struct rt_timer *timer) {
     rt_log_warn(command_name,
                 "stopped before everything was closed reason=%s topics=%u ms=%" PRIu64, reason,
                 topics_left, (now - p->stopping_ns) / RT_NS_PER_MS);
-    process_end(p, false);
+    cli_process_end(&p->base, false);
 }
 
 static void stop_timeout_start(struct process *p) {
-    struct rt_loop *loop = p->machine->loops[0];
+    struct rt_loop *loop = p->base.loop;
     uint64_t first_ms = p->config.shutdown_ms < CHECK_MS ? p->config.shutdown_ms : CHECK_MS;
     p->stopping_ns = p->progress_ns = rt_loop_now(loop);
     rt_timer_init(&p->limit, loop, stop_timeout_fire, "broker.limit");
     rt_timer_after(&p->limit, first_ms * RT_NS_PER_MS);
 }
 
-static void stop(struct process *p) {
-    if (p->closing) return;
-    p->closing = true;
+static void stop(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
     stop_timeout_start(p);
     rt_task_init(&p->node_closed, on_node_closed, "broker.closed");
     rt_task_init(&p->admin_closed, on_admin_closed, "broker.admin_closed");
     broker_supervisor_close(&p->broker, &p->node_closed);
 }
 
+// A signal for a broker that closes already, as after a failure, ends it at once.
 static void on_stop(struct rt_signals *signals, int number) {
-    struct process *p = rt_container_of(signals, struct process, signals);
-    if (p->closing) return process_end(p, false);  // already closing after a failure: end now
-    rt_log_info(command_name, "stopping signal=%d", number);
-    stop(p);
-}
-
-static void on_reload(struct rt_signals *signals) {
-    rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
+    struct cli_process *base = rt_container_of(signals, struct cli_process, signals);
+    if (base->is_stopping) return cli_process_end(base, false);
+    cli_process_on_signal(signals, number);
 }
 
 static void on_stop_requested(struct rt_task *task) {
-    stop(rt_container_of(task, struct process, asked));
+    cli_process_stop(&rt_container_of(task, struct process, asked)->base);
 }
 
-static void on_stop_task(struct rt_task *task) {
-    stop(rt_container_of(task, struct process, said));
-}
-
-// Ends the process, so that its supervisor (systemd, Kubernetes) notices the failure.
 static void on_failed(struct broker_supervisor *broker, rt_err err, const char *what) {
     struct process *p = rt_container_of(broker, struct process, broker);
     fprintf(stderr, "geminga broker: %s: %s\n", what, rt_err_text(err));
-    if (p->has_failed) return;
-    p->has_failed = true;
-    rt_task_init(&p->said, on_stop_task, "broker.stop");
-    rt_defer(p->machine->loops[0], &p->said);
+    cli_process_fail(&p->base);
 }
 
 // RUNNING
@@ -198,9 +165,10 @@ static void address_print(const struct process *p, const char *scheme, int64_t p
     rt_address_print(address, ADDRESS_SIZE, scheme, p->config.bind_address, (unsigned)port);
 }
 
-static rt_err node_open(struct process *p, struct rt_why *why) {
+static rt_err node_open(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
+    struct rt_why *why = &base->why;
     char http[ADDRESS_SIZE], listen[ADDRESS_SIZE], https[ADDRESS_SIZE], secure[ADDRESS_SIZE];
-    struct rt_loop *loop = p->machine->loops[0];
     address_print(p, "tcp", p->config.web_port, http);
     address_print(p, "tcp", p->config.port, listen);
     address_print(p, "tls+tcp", p->config.web_port_tls, https);
@@ -215,7 +183,7 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
                                                    p->config.web_port_tls < 0 ? NULL : https,
                                                .tls = &p->tls,
                                                .config = &p->config};
-    rt_err err = broker_admin_open(loop, &admin, &p->admin, why);
+    rt_err err = broker_admin_open(base->loop, &admin, &p->admin, why);
     if (err) return rt_why_prefix(why, err, "webServicePort");
     const struct broker_node_options node = {.listen = p->config.port < 0 ? NULL : listen,
                                              .listen_tls = p->config.port_tls < 0 ? NULL : secure,
@@ -225,33 +193,7 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
                                              .founds = true,
                                              .admin = p->admin};
     p->broker = (struct broker_supervisor){.ready = on_ready, .failed = on_failed};
-    return broker_supervisor_open(&p->broker, p->machine, &node, why);
-}
-
-static void on_start(struct rt_task *task) {
-    struct process *p = rt_container_of(task, struct process, start);
-    rt_loop_may_block(p->machine->loops[0]);
-    p->err = node_open(p, &p->why);
-}
-
-static rt_err serve(struct process *p) {
-    struct rt_machine_metrics *machine = rt_machine_metrics_new(p->machine);
-    struct rt_process_metrics *process = rt_process_metrics_new(p->machine, cli_version());
-    p->stopped = rt_latch_new();
-    p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
-    rt_real_start(p->machine);
-    rt_task_init(&p->start, on_start, command_name);
-    rt_real_call(p->machine->loops[0], &p->start);
-    if (!p->err) {
-        rt_signals_start(&p->signals, p->machine->loops[0]);
-        cli_serve_until(p->stopped, p->machine);
-        rt_signals_stop(&p->signals);
-    }
-    if (p->err || !p->is_closed) return p->err;  // the process is about to end
-    rt_latch_free(p->stopped);
-    rt_process_metrics_free(process);
-    rt_machine_metrics_free(machine);
-    return RT_OK;
+    return broker_supervisor_open(&p->broker, p->base.machine, &node, why);
 }
 
 // CONFIGURATION
@@ -288,54 +230,49 @@ static rt_err config_resolve(struct process *p, struct rt_why *why) {
 }
 
 static rt_err machine_run(struct process *p, const struct rt_config_source *source) {
-    struct rt_why *why = &p->why;
+    struct rt_why *why = &p->base.why;
     p->config.loops = cli_loops(p->config.loops);
     struct rt_real_options machine = {.loop_count = (unsigned)p->config.loops};
     rt_err err = config_resolve(p, why);
     if (!err) err = broker_worker_check(&p->config, why);
-    if (!err) err = cli_log_open(source, &p->log, why);
-    machine.log = p->log;
-    if (!err) err = rt_real_open(&machine, &p->machine, why);
+    if (!err) err = cli_process_open(&p->base, source, machine);
     if (err) return err;
-    cli_size_state(p->machine, &p->config, false);
+    cli_size_state(p->base.machine, &p->config, false);
     if (cli_is_rehearsal(source)) {
         struct broker_auth *auth = NULL;
         cli_print_report(command_name, &p->report);
-        err = broker_start_check_now(p->machine, &p->config, &auth, why);
+        err = broker_start_check_now(p->base.machine, &p->config, &auth, why);
         open_ports_list(p, p->config.port, p->config.web_port);
         if (!err && cli_lists_ports(source)) cli_open_ports_print(&p->open_ports);
         return err;
     }
     cli_log_report(&p->report);
     cli_changed_defaults_attach(&p->config, source, &p->changed_defaults);
-    return serve(p);
+    cli_process_add_metrics(&p->base);
+    p->base.signals.on_stop = on_stop;
+    err = cli_process_start(&p->base, node_open);
+    if (!err) cli_process_wait(&p->base);
+    return err;
 }
 
-// If opening fails half-way, the process exits at once and the system frees what was opened.
 static int serve_with(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
+    p->base = (struct cli_process){.name = command_name, .stop = stop};
     rt_signals_block();
     if (broker_node_config_load(&p->config, source, &p->report)) {
         cli_print_report(command_name, &p->report);
         return CLI_USAGE;
     }
     cli_size_broker(&p->config, source, &p->report);
-    if (machine_run(p, source)) {
-        fprintf(stderr, "geminga broker: %s\n", p->why.text);
-        return CLI_FAILED;
-    }
+    if (machine_run(p, source)) return cli_process_refuse(&p->base);
     if (cli_is_rehearsal(source)) return CLI_OK;
-    int status = p->has_failed ? CLI_FAILED : CLI_OK;
-    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
-    if (!p->is_closed) quick_exit(status);
-    rt_real_close(p->machine);
+    const int status = cli_process_close(&p->base);
     cli_broker_stores_free(&p->config);
     cli_broker_login_close(&p->config);
     cli_open_ports_fini(&p->open_ports);
     rt_buf_fini(&p->changed_defaults);
     broker_node_config_fini(&p->config);
     rt_config_report_fini(&p->report);
-    rt_log_close(p->log);
     rt_free(p);
     return status;
 }

@@ -6,16 +6,13 @@
 
 #include "cli/servers/meta_commands.h"
 #include "cli/servers/open_ports.h"
-#include "cli/servers/serving.h"
+#include "cli/servers/process.h"
 #include "cli/servers/sizing.h"
 #include "cli/shared/command.h"
 #include "meta/server/node/node.h"
+#include "runtime/address.h"
 #include "runtime/host.h"
-#include "runtime/latch.h"
 #include "runtime/log.h"
-#include "runtime/metrics/machine_metrics.h"
-#include "runtime/metrics/process_metrics.h"
-#include "runtime/real/real.h"
 #include "runtime/tls/tls_expiry.h"
 
 static const char command_name[] = "meta";
@@ -23,58 +20,41 @@ static const char command_name[] = "meta";
 // SERVING
 
 struct process {
+    struct cli_process base;
     struct rt_config_report report;
     struct cli_open_ports open_ports;
     struct meta_zoo_config config;
-    struct rt_log *log;
-    struct rt_machine *machine;
     struct meta_node *node;
     struct rt_http_owner owner;
-    struct rt_signals signals;
-    struct rt_task closed, said;
-    struct rt_latch *stopped;
-    bool closing, has_failed, starts_again;
+    struct rt_task closed;
+    bool starts_again;
 };
 
 static void on_node_closed(struct rt_task *task) {
     struct process *p = rt_container_of(task, struct process, closed);
     rt_log_info("meta", "stopped");
-    rt_latch_open(p->stopped);
+    cli_process_end(&p->base, true);
 }
 
-static void stop(struct process *p) {
-    if (p->closing) return;
-    p->closing = true;
+static void stop(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
     rt_task_init(&p->closed, on_node_closed, "meta.closed");
     meta_node_close(p->node, &p->closed);
 }
 
 static void on_stop(struct rt_signals *signals, int number) {
-    struct process *p = rt_container_of(signals, struct process, signals);
-    rt_log_info("meta", "stopping signal=%d", number);
-    p->starts_again = false;
-    stop(p);
+    rt_container_of(signals, struct process, base.signals)->starts_again = false;
+    cli_process_on_signal(signals, number);
 }
 
-static void on_reload(struct rt_signals *signals) {
-    rt_log_reopen(rt_container_of(signals, struct process, signals)->log);
-}
-
-static void on_stop_task(struct rt_task *task) {
-    stop(rt_container_of(task, struct process, said));
-}
-
-// The log contains the reason. The process ends, so that its supervisor (systemd, Kubernetes)
-// notices. A server that changes its cluster (RT_EAGAIN) starts again by itself.
+// The log contains the reason. A server that changes its cluster (RT_EAGAIN) starts again by
+// itself.
 static void on_failed(struct meta_node *node, rt_err err, const char *what) {
     struct process *p = rt_container_of(meta_node_owner(node), struct process, owner);
     fprintf(stderr, "geminga meta: %s: %s\n", what, rt_err_text(err));
-    if (p->has_failed) return;
-    p->has_failed = true;
+    if (!cli_process_fail(&p->base)) return;
     p->starts_again = err == RT_EAGAIN;
     if (!p->starts_again) cli_failure_deadline_start();
-    rt_task_init(&p->said, on_stop_task, "meta.stop");
-    rt_defer(p->machine->loops[0], &p->said);
 }
 
 // The port for other servers listens on the address of the own server line, like ZooKeeper's. A
@@ -92,7 +72,7 @@ static void peer_host_choose(struct meta_zoo_config *config) {
         if (err)
             rt_log_warn(command_name, "listens for other servers on all addresses reason=\"%s\"",
                         why.text);
-        else if (!cli_is_loopback(address) || cli_is_loopback(line.host))
+        else if (!rt_host_is_loopback(address) || rt_host_is_loopback(line.host))
             snprintf(config->peer_host, sizeof(config->peer_host), "%s", address);
     }
 }
@@ -158,16 +138,6 @@ static void on_serving(struct meta_node *node) {
     rt_process_code_release();
 }
 
-static void serve(struct process *p) {
-    p->stopped = rt_latch_new();
-    p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
-    rt_real_start(p->machine);
-    rt_signals_start(&p->signals, p->machine->loops[0]);
-    cli_serve_until(p->stopped, p->machine);
-    rt_signals_stop(&p->signals);
-    rt_latch_free(p->stopped);
-}
-
 static rt_err node_run(struct process *p, struct rt_why *why) {
     const struct meta_node_options options = {.config = &p->config,
                                               .version = cli_version(),
@@ -175,13 +145,13 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
                                               .failed = on_failed,
                                               .serving = on_serving,
                                               .owner = &p->owner};
-    struct rt_machine_metrics *machine = rt_machine_metrics_new(p->machine);
-    struct rt_process_metrics *process = rt_process_metrics_new(p->machine, cli_version());
-    rt_err err = meta_node_open_now(p->machine, &options, &p->node, why);
-    if (!err) serve(p);
-    rt_process_metrics_free(process);
-    rt_machine_metrics_free(machine);
-    return err;
+    cli_process_add_metrics(&p->base);
+    rt_err err = meta_node_open_now(p->base.machine, &options, &p->node, why);
+    if (err) return err;
+    p->base.signals.on_stop = on_stop;
+    rt_real_start(p->base.machine);
+    cli_process_wait(&p->base);
+    return RT_OK;
 }
 
 static rt_err certificates_check(const struct meta_zoo_config *config, struct rt_why *why) {
@@ -199,29 +169,22 @@ static rt_err certificates_check(const struct meta_zoo_config *config, struct rt
     return err;
 }
 
-// If opening fails half-way, the process exits at once and the system frees what was opened.
 static int serve_once(const struct rt_config_source *source, bool *starts_again) {
     struct process *p = RT_NEW(struct process);
-    struct rt_why why = {{0}};
-    const struct rt_real_options machine = {.loop_count = 1};
+    p->base = (struct cli_process){.name = command_name, .stop = stop};
+    struct rt_why *why = &p->base.why;
     rt_signals_block();
     p->owner.name = "meta";
-    rt_err err = cli_log_open(source, &p->log, &why);
-    struct rt_real_options with_log = machine;
-    with_log.log = p->log;
-    if (!err) err = rt_real_open(&with_log, &p->machine, &why);
-    if (err) {
-        fprintf(stderr, "geminga meta: %s\n", why.text);
-        return CLI_FAILED;
-    }
-    err = meta_zoo_config_load(p->machine, source, &p->config, &p->report);
+    rt_err err = cli_process_open(&p->base, source, (struct rt_real_options){.loop_count = 1});
+    if (err) return cli_process_refuse(&p->base);
+    err = meta_zoo_config_load(p->base.machine, source, &p->config, &p->report);
     if (err) {
         cli_print_report(command_name, &p->report);
         return CLI_USAGE;
     }
     cli_size_meta(&p->config.values, source, &p->report);
-    err = certificates_check(&p->config, &why);
-    if (!err) err = cli_meta_addresses_check(&p->config, &why);
+    err = certificates_check(&p->config, why);
+    if (!err) err = cli_meta_addresses_check(&p->config, why);
     peer_host_choose(&p->config);
     open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
@@ -230,18 +193,13 @@ static int serve_once(const struct rt_config_source *source, bool *starts_again)
         return CLI_OK;
     }
     cli_log_report(&p->report);
-    if (!err) err = node_run(p, &why);
-    if (err) {
-        fprintf(stderr, "geminga meta: %s\n", why.text);
-        return CLI_FAILED;
-    }
-    int status = p->has_failed ? CLI_FAILED : CLI_OK;
+    if (!err) err = node_run(p, why);
+    if (err) return cli_process_refuse(&p->base);
+    const int status = cli_process_close(&p->base);
     *starts_again = p->starts_again;
-    rt_real_close(p->machine);
     meta_zoo_config_fini(&p->config);
     cli_open_ports_fini(&p->open_ports);
     rt_config_report_fini(&p->report);
-    rt_log_close(p->log);
     rt_free(p);
     return status;
 }

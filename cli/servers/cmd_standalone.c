@@ -17,6 +17,7 @@
 #include "cli/servers/standalone_listeners.h"
 #include "cli/servers/standalone_options.h"
 #include "cli/shared/command.h"
+#include "runtime/address.h"
 #include "runtime/config/config_stated.h"
 #include "runtime/host.h"
 #include "runtime/latch.h"
@@ -311,7 +312,7 @@ static void log_open_ports(struct process *p) {
     if (!ports.meta_port) ports.meta_port = meta_node_client_port(node->meta);
     open_ports_list(p, &ports);
     cli_open_ports_log(&p->open_ports, command_name, "see 'geminga init --secure'");
-    if (cli_is_loopback(address))
+    if (rt_host_is_loopback(address))
         rt_log_info(command_name,
                     "only this computer can connect: --bind-address 0.0.0.0 lets others");
 }

@@ -9,7 +9,6 @@
 #include "broker/proxy/config.h"
 #include "cli/shared/log_options.h"
 #include "cli/shared/unknown_word.h"
-#include "runtime/address.h"
 #include "runtime/host.h"
 #include "runtime/latch.h"
 #include "runtime/log.h"
@@ -149,10 +148,6 @@ void cli_log_report(const struct rt_config_report *report) {
         text += size;
         left -= size;
     }
-}
-
-bool cli_is_loopback(const char *address) {
-    return rt_host_is_loopback(address);
 }
 
 rt_err cli_ports_check(const struct cli_port *ports, size_t count, struct rt_why *why) {

@@ -36,7 +36,6 @@ struct cli_port {
 };
 // Refuses two open ports with one number.
 rt_err cli_ports_check(const struct cli_port *ports, size_t count, struct rt_why *why);
-bool cli_is_loopback(const char *address);
 
 // Returns the table with all keys: `table` itself, or for the broker and the proxy one that
 // also has the keys of other tables. That one is kept in `storage`, which is zeroed before and

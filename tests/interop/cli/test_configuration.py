@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.interop.support import registries
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.own_network import in_own_network
-from tests.interop.support.servers import ROOT, free_ports, program
+from tests.interop.support.servers import ROOT, free_ports, program, wait_until
 
 MAVEN = "https://repo.maven.apache.org/maven2/org/apache/pulsar"
 VERSIONS = ("4.0.4", "4.0.8")  # versions whose configuration files are tested
@@ -206,6 +206,24 @@ class OpenPorts(Case):
         line, = [line for line in self.log("meta").splitlines() if "without authentication" in line]
         self.assertIn(f"clientPort {port}; set clientPortAddress", line)
         self.assertNotIn("enforce.auth", line)  # this setting would lock out brokers and bookies
+
+
+class LogRotation(Case):
+    def test_autorecovery_opens_its_log_file_again_after_sighup(self):
+        log = self.folder / "recovery.log"
+        with Cluster(1) as cluster, subprocess.Popen(
+                [program(), "autorecovery", f"--metadataServiceUri={cluster.uri}", "--log-file", log],
+                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
+            try:
+                self.assertIn("is running", process.stdout.readline())
+                log.rename(self.folder / "recovery.log.1")
+                process.send_signal(signal.SIGHUP)
+                wait_until("the log file is opened again", log.exists)
+                process.terminate()
+                self.assertEqual(process.wait(STOP_S), 0)
+                self.assertIn("stopping signal=15", log.read_text())
+            finally:
+                process.kill()
 
 
 class Stopping(Case):
