@@ -52,7 +52,7 @@ gem_program(geminga ""
     servers/changed_defaults.c
     status/bundle.c status/bundle_mask.c status/bundle_tar.c
     servers/sizing.c servers/standalone.c servers/standalone_bookie.c servers/standalone_options.c
-    shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/own_flags.c shared/print_report.c shared/pulsar_auth.c shared/pulsar_run.c
+    shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/own_flags.c shared/command.c shared/pulsar_auth.c shared/pulsar_run.c
     shared/client_conf_file.c shared/machine.c shared/standby_key.c shared/unknown_word.c
     status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c
     status/status_ask.c status/status_json.c status/status_view.c

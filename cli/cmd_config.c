@@ -155,12 +155,6 @@ static int run_reference(const struct cli_call *call) {
 
 // CHECK
 
-static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
-    (void)extra, (void)key, (void)value, (void)why;
-    return true;
-}
-
 // Prints the options that the file, the environment and the flags set. The server has reported
 // what is wrong with them.
 static void settings_print(const struct rt_option_table *options,
@@ -191,7 +185,7 @@ static void settings_print(const struct rt_option_table *options,
 }
 
 static void all_settings_print(const struct cli_command *server, const struct cli_call *call) {
-    struct rt_config_extra extra = {.take = any_key_accept};
+    struct rt_config_extra extra = {.take = cli_accept_any_key};
     struct rt_config_source source = {.file = call->argv[1],
                                       .environment = call->environment,
                                       .argc = call->argc - 2,

@@ -179,7 +179,7 @@ static rt_err context_save(struct place *place, const struct cli_call *call, con
     struct rt_buf text = {0};
     flags.argc -= 2;
     flags.argv += 2;
-    if (pulsar_config_load(&flags, command_name, NULL, 0, &config, NULL, NULL))
+    if (pulsar_config_load(&flags, command_name, &config, NULL, NULL))
         return rt_why_set(&place->why, RT_EINVAL, "nothing was saved");
     config_print(&config, &text);
     rt_err err = config_check(&config, &place->why);

@@ -52,16 +52,17 @@ static const struct rt_option_table secret_table = OPTION_TABLE("tokens", secret
                                     show_table = OPTION_TABLE("tokens", show_options),
                                     validate_table = OPTION_TABLE("tokens", validate_options);
 
-static const struct pulsar_short shorts[] = {{"-a", "--signature-algorithm"},
-                                             {"-o", "--output"},
-                                             {"-b", "--base64"},
-                                             {"-s", "--subject"},
-                                             {"-e", "--expiry-time"},
-                                             {"-sk", "--secret-key"},
-                                             {"-pk", "--private-key"},
-                                             {"-f", "--token-file"}};
-static const struct pulsar_short validate_shorts[] = {
-    {"-sk", "--secret-key"}, {"-pk", "--public-key"}, {"-f", "--token-file"}};
+static const struct cli_alias aliases[] = {{"-a", "--signature-algorithm"},
+                                           {"-o", "--output"},
+                                           {"-b", "--base64"},
+                                           {"-s", "--subject"},
+                                           {"-e", "--expiry-time"},
+                                           {"-sk", "--secret-key"},
+                                           {"-pk", "--private-key"},
+                                           {"-f", "--token-file"},
+                                           {0}};
+static const struct cli_alias validate_aliases[] = {
+    {"-sk", "--secret-key"}, {"-pk", "--public-key"}, {"-f", "--token-file"}, {0}};
 
 static const char command_name[] = "tokens";
 
@@ -272,14 +273,12 @@ static rt_err run_validate(struct tool *tool) {
 
 // COMMANDS
 
-static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool),
-                    const struct pulsar_short *names, size_t name_count) {
+static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool)) {
     char none[] = "";  // of options that the command does not have
     struct tool tool = {
         .config = {none, none, none, none, none, none, none, none, none, none, false},
         .rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *))};
-    int status = pulsar_config_load(call, command_name, names, name_count, &tool.config, tool.rest,
-                                    &tool.rest_count);
+    int status = pulsar_config_load(call, command_name, &tool.config, tool.rest, &tool.rest_count);
     if (!status) {
         rt_err err = cli_machine_open(&tool.machine, &tool.why);
         if (!err) {
@@ -296,22 +295,20 @@ static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool
     return status;
 }
 
-#define SHORTS(list) list, sizeof(list) / sizeof((list)[0])
-
 static int call_secret(const struct cli_call *call) {
-    return tool_run(call, run_secret, SHORTS(shorts));
+    return tool_run(call, run_secret);
 }
 static int call_pair(const struct cli_call *call) {
-    return tool_run(call, run_pair, SHORTS(shorts));
+    return tool_run(call, run_pair);
 }
 static int call_create(const struct cli_call *call) {
-    return tool_run(call, run_create, SHORTS(shorts));
+    return tool_run(call, run_create);
 }
 static int call_show(const struct cli_call *call) {
-    return tool_run(call, run_show, SHORTS(shorts));
+    return tool_run(call, run_show);
 }
 static int call_validate(const struct cli_call *call) {
-    return tool_run(call, run_validate, SHORTS(validate_shorts));
+    return tool_run(call, run_validate);
 }
 
 static const struct cli_command secret_command = {
@@ -348,6 +345,7 @@ static const struct cli_command validate_command = {
     .usage = "TOKEN|--token-file FILE --secret-key FILE|--public-key FILE",
     .about = "Prints the claims if the token is valid.",
     .options = &validate_table,
+    .aliases = validate_aliases,
     .run = call_validate};
 
 static const struct cli_command *const parts[] = {&secret_command, &pair_command, &create_command,
@@ -361,4 +359,5 @@ const struct cli_command cli_command_tokens = {
     .about = "Takes the commands and flags of 'pulsar tokens'.",
     .parts = parts,
     .part_count = &part_count,
+    .aliases = aliases,
 };

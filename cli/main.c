@@ -164,5 +164,6 @@ int main(int argc, char **argv, char **environment) {
     const struct cli_command *part = part_take(command, &call);
     if (!part && !may_run_without_part(command, &call)) return CLI_USAGE;
     call.command = part ? part : command;
+    call.aliases = call.command->aliases ? call.command->aliases : command->aliases;
     return call.command->run(&call);
 }

@@ -320,7 +320,7 @@ static int run_admin(const struct cli_call *call) {
     arguments_split(call, &line);
     flags.argc = line.flag_count;
     flags.argv = line.flags;
-    int status = pulsar_config_load(&flags, command_name, &ADMIN_URL_FLAG, 1, &access, NULL, NULL);
+    int status = pulsar_config_load(&flags, command_name, &access, NULL, NULL);
     if (!status) {
         bool completes = line.word_count && strcmp(line.words[0], "complete") == 0;
         status = completes ? completion_run(&access, line.words, line.word_count)

@@ -92,13 +92,12 @@ static int session_run(struct apply *run) {
 }
 
 static int run_apply(const struct cli_call *call) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct apply run = {
         .environment = call->environment, .cluster_name = "", .superuser_roles = ""};
     const char **words =
         (const char **)rt_arena_zero(&run.arena, (size_t)call->argc + 1, sizeof(*words));
     size_t word_count = 0;
-    int status = pulsar_config_load(call, "apply", shorts, 1, &run.flags, words, &word_count);
+    int status = pulsar_config_load(call, "apply", &run.flags, words, &word_count);
     if (status == CLI_OK) {
         const char *fault = usage_fault(&run.flags, word_count);
         run.path = words[0];

@@ -61,14 +61,6 @@ static const struct apply_node *members_of(struct apply *run, const struct apply
     return own;
 }
 
-static const char *variable_find(const struct apply *run, const char *name) {
-    const size_t size = strlen(name);
-    for (const char *const *at = run->environment; *at; at++) {
-        if (strncmp(*at, name, size) == 0 && (*at)[size] == '=') return *at + size + 1;
-    }
-    return "";
-}
-
 // Reads a user's password from its file or variable. A relative path starts at the folder of the
 // applied file. Errors name neither path nor variable, since a password may have been put there by
 // mistake.
@@ -80,7 +72,7 @@ static bool password_load(struct apply *run, struct apply_item *user) {
     if (file && variable) {
         wrong = "has both passwordFile and passwordEnv";
     } else if (variable) {
-        user->password = variable_find(run, variable);
+        user->password = cli_variable(run->environment, variable);
         if (!user->password[0] || !apply_keep(run, json_string(user->password)))
             wrong = "has a passwordEnv whose variable is not set, empty or not UTF-8";
     } else if (file) {

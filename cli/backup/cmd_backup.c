@@ -215,7 +215,7 @@ static int run_backup(const struct cli_call *call) {
     struct admin_session session;
     const char **words = rt_alloc_zero((size_t)call->argc + 1, sizeof(*words));
     size_t word_count = 0;
-    int status = pulsar_config_load(call, "backup", &ADMIN_URL_FLAG, 1, &flags, words, &word_count);
+    int status = pulsar_config_load(call, "backup", &flags, words, &word_count);
     bool is_loaded = status == CLI_OK;
     if (is_loaded && word_count) {
         pulsar_complain("backup", "'%s' is no command; the place follows --to", words[0]);

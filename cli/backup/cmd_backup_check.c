@@ -272,8 +272,7 @@ static int run_check(const struct cli_call *call) {
     self->verifies = call->command->options == &verify_table;
     self->command = self->verifies ? "backup verify" : "backup list";
     self->at_ms = UINT64_MAX;
-    self->status =
-        pulsar_config_load(call, self->command, &ADMIN_URL_FLAG, 1, &self->flags, NULL, NULL);
+    self->status = pulsar_config_load(call, self->command, &self->flags, NULL, NULL);
     const bool is_loaded = self->status == CLI_OK;
     if (is_loaded && flags_check(self, &why)) {
         pulsar_complain(self->command, "%s", why.text);

@@ -51,10 +51,9 @@ static int finish_request(struct admin_session *session, bool is_forced) {
 
 static int session_run(const struct cli_call *call, const char *name,
                        int (*ask)(struct admin_session *session, bool is_forced)) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct adopt_config config = {0};
     struct admin_session session;
-    int status = pulsar_config_load(call, name, shorts, 1, &config, NULL, NULL);
+    int status = pulsar_config_load(call, name, &config, NULL, NULL);
     if (status) return status;
     status = admin_session_open(&session, name, &config.access);
     if (!status) {

@@ -76,10 +76,9 @@ static int status_follow(struct admin_session *session, const struct status_flag
 }
 
 static int run_status(const struct cli_call *call) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct status_flags flags = {0};
     struct admin_session session;
-    int status = pulsar_config_load(call, NAME, shorts, 1, &flags, NULL, NULL);
+    int status = pulsar_config_load(call, NAME, &flags, NULL, NULL);
     if (status) return status;
     status = admin_session_open(&session, NAME, &flags.access);
     if (!status) {

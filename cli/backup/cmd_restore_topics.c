@@ -389,11 +389,9 @@ static int topics_restore(struct restoring *self) {
 }
 
 static int run_topics(const struct cli_call *call) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct restoring self = {.installations = json_object()};
     self.words = rt_arena_zero(&self.arena, (size_t)call->argc + 1, sizeof(*self.words));
-    int status = pulsar_config_load(call, command_name, shorts, 1, &self.config, self.words,
-                                    &self.word_count);
+    int status = pulsar_config_load(call, command_name, &self.config, self.words, &self.word_count);
     bool is_loaded = status == CLI_OK;
     if (!status) status = admin_session_open(&self.session, command_name, &self.config.access);
     if (!status) {

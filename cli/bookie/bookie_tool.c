@@ -93,16 +93,9 @@ static bool uses_default_metadata(const struct bookie_tool *tool) {
 }
 
 static rt_err context_apply(struct bookie_tool *tool, const struct cli_call *call) {
-    struct rt_buf servers = {0};
     const char *name = rt_arena_print(&tool->arena, "bookie %s", tool->command->cli.name);
-    int status =
-        client_conf_metadata_servers(name, call->environment, tool->config.servers, &servers);
-    if (servers.size) {
-        rt_free(tool->config.servers);
-        tool->config.servers = rt_strdup((const char *)servers.data);
-    }
-    rt_buf_fini(&servers);
-    return status ? RT_EINVAL : RT_OK;
+    return client_conf_metadata_servers(name, call->environment, &tool->config.servers) ? RT_EINVAL
+                                                                                        : RT_OK;
 }
 
 static rt_err flags_load(struct bookie_tool *tool, const struct cli_call *call,

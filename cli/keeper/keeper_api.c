@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/shared/command.h"
 #include "k8s/keeper/objects.h"
 #include "runtime/file.h"
 #include "runtime/json/json.h"
@@ -10,19 +11,10 @@
 
 enum { TOKEN_SIZE = 16384, SILENCE_MS = 15000 };
 
-static const char *variable_find(const char *const *environment, const char *name) {
-    size_t size = strlen(name);
-    for (; *environment; environment++) {
-        if (strncmp(*environment, name, size) == 0 && (*environment)[size] == '=')
-            return *environment + size + 1;
-    }
-    return "";
-}
-
 rt_err keeper_api_init(struct keeper_api *api, struct rt_machine *machine, const char *server,
                        const char *folder, const char *const *environment, struct rt_why *why) {
-    const char *host = variable_find(environment, "KUBERNETES_SERVICE_HOST");
-    const char *port = variable_find(environment, "KUBERNETES_SERVICE_PORT");
+    const char *host = cli_variable(environment, "KUBERNETES_SERVICE_HOST");
+    const char *port = cli_variable(environment, "KUBERNETES_SERVICE_PORT");
     bool is_v6 = strchr(host, ':') != NULL;
     if (!server[0] && (!host[0] || !port[0]))
         return rt_why_set(why, RT_EINVAL,

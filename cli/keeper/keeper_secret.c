@@ -98,7 +98,7 @@ static int run_secret(const struct cli_call *call) {
     struct secret_options with = {0};
     const char **paths = rt_alloc_zero((size_t)call->argc + 1, sizeof(paths[0]));
     size_t count = 0;
-    int status = pulsar_config_load(call, command_name, NULL, 0, &with, paths, &count);
+    int status = pulsar_config_load(call, command_name, &with, paths, &count);
     if (!status) {
         status = files_store(call, &with, paths, count);
         rt_config_fini(&table, &with);

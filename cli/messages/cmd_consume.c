@@ -179,16 +179,25 @@ static const struct rt_option_table read_table = {
     .options = read_options,
     .count = sizeof(read_options) / sizeof(read_options[0])};
 
-static const struct pulsar_short consume_shorts[] = {
-    {"-s", "--subscription-name"}, {"-t", "--subscription-type"},
-    {"-m", "--subscription-mode"}, {"-p", "--subscription-position"},
-    {"-n", "--num-messages"},      {"-r", "--rate"},
-    {"-q", "--queue-size"},        {"-u", "--service-url"},
+static const struct cli_alias consume_aliases[] = {
+    {"-s", "--subscription-name"},
+    {"-t", "--subscription-type"},
+    {"-m", "--subscription-mode"},
+    {"-p", "--subscription-position"},
+    {"-n", "--num-messages"},
+    {"-r", "--rate"},
+    {"-q", "--queue-size"},
+    {"-u", "--service-url"},
+    {0},
 };
-static const struct pulsar_short read_shorts[] = {
-    {"-m", "--start-message-id"}, {"-i", "--start-message-id-inclusive"},
-    {"-n", "--num-messages"},     {"-r", "--rate"},
-    {"-q", "--queue-size"},       {"-u", "--service-url"},
+static const struct cli_alias read_aliases[] = {
+    {"-m", "--start-message-id"},
+    {"-i", "--start-message-id-inclusive"},
+    {"-n", "--num-messages"},
+    {"-r", "--rate"},
+    {"-q", "--queue-size"},
+    {"-u", "--service-url"},
+    {0},
 };
 
 enum { UNFLUSHED_MAX = 256, SKIPPED_MAX = 4096 };  // the latter in one turn of the loop
@@ -519,18 +528,13 @@ static int consume_or_read(const struct cli_call *call, bool is_reader, struct o
 }
 
 static int run_consume(const struct cli_call *call) {
-    return consume_or_read(
-        call, false,
-        (struct own_flags){.shorts = consume_shorts,
-                           .short_count = sizeof(consume_shorts) / sizeof(consume_shorts[0])});
+    return consume_or_read(call, false, (struct own_flags){0});
 }
 
 static int run_read(const struct cli_call *call) {
     const struct rt_option *first = rt_config_option(&read_table, "since"),
                            *last = rt_config_option(&read_table, "offset");
-    return consume_or_read(call, true,
-                           (struct own_flags){first, (size_t)(last - first) + 1, read_shorts,
-                                              sizeof(read_shorts) / sizeof(read_shorts[0])});
+    return consume_or_read(call, true, (struct own_flags){first, (size_t)(last - first) + 1});
 }
 
 const struct cli_command cli_command_consume = {
@@ -541,6 +545,7 @@ const struct cli_command cli_command_consume = {
         "Takes the flags of 'pulsar-client consume'. Example:\n"
         "  geminga consume my-topic -s sub -p Earliest -n 0",
     .options = &consume_table,
+    .aliases = consume_aliases,
     .run = run_consume,
 };
 
@@ -556,5 +561,6 @@ const struct cli_command cli_command_read = {
         "  geminga read my-topic -m earliest -n 0 --stop-at-end\n"
         "  geminga read orders --since 1d --key order-17 --json",
     .options = &read_table,
+    .aliases = read_aliases,
     .run = run_read,
 };

@@ -124,12 +124,14 @@ static const struct rt_option options[] = {
 static const struct rt_option_table table = {
     .name = "produce", .options = options, .count = sizeof(options) / sizeof(options[0])};
 
-static const struct pulsar_short shorts[] = {
-    {"-m", "--messages"},      {"-s", "--separator"},   {"-f", "--files"},
-    {"-l", "--lines"},         {"-n", "--num-produce"}, {"-r", "--rate"},
-    {"-p", "--properties"},    {"-k", "--key"},         {"-z", "--compression"},
-    {"-c", "--chunking"},      {"-u", "--service-url"}, {"-db", "--disable-batching"},
-    {"-vs", "--value-schema"},
+static const struct cli_alias aliases[] = {
+    {"-m", "--messages"},      {"-s", "--separator"},
+    {"-f", "--files"},         {"-l", "--lines"},
+    {"-n", "--num-produce"},   {"-r", "--rate"},
+    {"-p", "--properties"},    {"-k", "--key"},
+    {"-z", "--compression"},   {"-c", "--chunking"},
+    {"-u", "--service-url"},   {"-db", "--disable-batching"},
+    {"-vs", "--value-schema"}, {0},
 };
 
 struct produce_send {
@@ -445,20 +447,14 @@ static bool schema_parse(struct produce *produce) {
 
 // An empty -m, as from an unset variable of a script, must not send the script's input instead.
 static bool defaults_to_stdin(const struct cli_call *call, const struct produce_config *config) {
-    static const char *const flags[] = {"-m", "--messages", "-f", "--files"};
     if (config->messages[0] || config->files[0] || rt_host_input_is_terminal()) return false;
-    for (int i = 0; i < call->argc; i++) {
-        const struct rt_bytes name = RT_BYTES(call->argv[i], strcspn(call->argv[i], "="));
-        for (size_t j = 0; j < sizeof(flags) / sizeof(flags[0]); j++) {
-            if (rt_bytes_equal(name, rt_bytes_of(flags[j]))) return false;
-        }
-    }
-    return true;
+    return !cli_has_flag(call, "-m") && !cli_has_flag(call, "--messages") &&
+           !cli_has_flag(call, "-f") && !cli_has_flag(call, "--files");
 }
 
 // Pulsar's tool lets some flags be repeated, whereas an option keeps only its `last` value. Returns
 // the number of values, which is 0 for an empty option.
-static size_t values_list(const struct cli_call *call, struct pulsar_short flag, const char *last,
+static size_t values_list(const struct cli_call *call, struct cli_alias flag, const char *last,
                           struct rt_arena *arena, const char ***values) {
     size_t count = 0;
     *values = (const char **)rt_arena_zero(arena, (size_t)call->argc + 1, sizeof(**values));
@@ -477,7 +473,7 @@ static size_t values_list(const struct cli_call *call, struct pulsar_short flag,
 }
 
 // Joins the values of a repeated flag with commas, for an option that is a list.
-static void values_join(const struct cli_call *call, struct pulsar_short flag, char **option,
+static void values_join(const struct cli_call *call, struct cli_alias flag, char **option,
                         struct rt_arena *arena) {
     const char **values;
     const char *joined = "";
@@ -540,8 +536,7 @@ static int run_produce(const struct cli_call *call) {
     struct produce produce = {.config = &config};
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
     size_t count = 0;
-    int status = pulsar_config_load(call, "produce", shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &config, rest, &count);
+    int status = pulsar_config_load(call, "produce", &config, rest, &count);
     if (!status && count != 1) {
         pulsar_complain("produce",
                         "expected one topic, such as: geminga produce my-topic -m hello");
@@ -549,10 +544,10 @@ static int run_produce(const struct cli_call *call) {
         rt_config_fini(&table, &config);
     } else if (!status) {
         produce.topic = rest[0];
-        produce.text_count = values_list(call, (struct pulsar_short){"-m", "--messages"},
+        produce.text_count = values_list(call, (struct cli_alias){"-m", "--messages"},
                                          config.messages, &produce.arena, &produce.texts);
-        values_join(call, (struct pulsar_short){"-f", "--files"}, &config.files, &produce.arena);
-        values_join(call, (struct pulsar_short){"-p", "--properties"}, &config.properties,
+        values_join(call, (struct cli_alias){"-f", "--files"}, &config.files, &produce.arena);
+        values_join(call, (struct cli_alias){"-p", "--properties"}, &config.properties,
                     &produce.arena);
         produce.defaults_to_stdin = defaults_to_stdin(call, &config);
         if (produce.defaults_to_stdin) {
@@ -581,5 +576,6 @@ const struct cli_command cli_command_produce = {
         "  geminga produce my-topic -m hello --initial-subscription my-subscription\n"
         "  geminga produce my-topic --json -f my-topic.json    (the output of 'read --json')",
     .options = &table,
+    .aliases = aliases,
     .run = run_produce,
 };

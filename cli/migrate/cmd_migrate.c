@@ -65,7 +65,7 @@ static int run_plan(const struct cli_call *call) {
     struct plan_config config;
     struct admin_session session;
     struct plan plan;
-    int status = pulsar_config_load(call, command_name, &ADMIN_URL_FLAG, 1, &config, NULL, NULL);
+    int status = pulsar_config_load(call, command_name, &config, NULL, NULL);
     if (status) return status;
     plan_init(&plan);
     plan.environment = call->environment;

@@ -270,7 +270,7 @@ static bool is_url(const char *text) {
 
 static int run_schemas(const struct cli_call *call) {
     struct copy_config config = {0};
-    int status = pulsar_config_load(call, command_name, NULL, 0, &config, NULL, NULL);
+    int status = pulsar_config_load(call, command_name, &config, NULL, NULL);
     if (status) return status;
     struct copy self = {.versions = json_object(),
                         .levels = json_object(),

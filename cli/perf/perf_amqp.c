@@ -58,7 +58,7 @@ static const struct rt_option options[] = {
 };
 static const struct rt_option_table table = OPTION_TABLE("perf amqp", options);
 
-static const struct pulsar_short shorts[] = {
+static const struct cli_alias aliases[] = {
     {"-u", "--amqp-url"},
     {"--url", "--amqp-url"},
     {"-s", "--size"},
@@ -66,6 +66,7 @@ static const struct pulsar_short shorts[] = {
     {"-o", "--max-outstanding"},
     {"-m", "--num-messages"},
     {"-time", "--test-duration"},
+    {0},
 };
 
 static rt_err server_read(struct perf_amqp_run *run, struct rt_why *why) {
@@ -117,8 +118,7 @@ static int run_amqp(const struct cli_call *call) {
     const char **words = rt_alloc_zero((size_t)call->argc + 1, sizeof(*words));
     struct rt_why why = {{0}};
     size_t count = 0;
-    int status = pulsar_config_load(call, "perf amqp", shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &run->config, words, &count);
+    int status = pulsar_config_load(call, "perf amqp", &run->config, words, &count);
     if (!status) {
         run->scenario = scenario_find(words, count);
         struct perf_amqp_config *config = &run->config;
@@ -147,5 +147,6 @@ const struct cli_command cli_command_perf_amqp = {
         "Example:\n"
         "  geminga perf amqp --publishers 4 --consumers 4 -r 0 -time 10s",
     .options = &table,
+    .aliases = aliases,
     .run = run_amqp,
 };

@@ -66,8 +66,8 @@ static const struct rt_option options[] = {
 static const struct rt_option_table table = {
     .name = command_name, .options = options, .count = sizeof(options) / sizeof(options[0])};
 
-static const struct pulsar_short shorts[] = {
-    {"-r", "--rate"}, {"-time", "--test-duration"}, {"-u", "--service-url"}};
+static const struct cli_alias aliases[] = {
+    {"-r", "--rate"}, {"-time", "--test-duration"}, {"-u", "--service-url"}, {0}};
 
 struct process {
     struct canary canary;
@@ -212,8 +212,7 @@ static int run_canary(const struct cli_call *call) {
             .run = {.start = on_start, .stop = on_stop, .backoff_max_ms = RT_RETRY_CONNECT.max_ms},
             .config = &config,
             .released = on_released}};
-    int status = pulsar_config_load(call, command_name, shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &config, NULL, NULL);
+    int status = pulsar_config_load(call, command_name, &config, NULL, NULL);
     if (status) return status;
     const char *objection = config_objection(&config);
     if (objection) pulsar_complain(command_name, "%s", objection);
@@ -232,5 +231,6 @@ const struct cli_command cli_command_perf_canary = {
         "a superuser. The exit status is 1 if a message was missing, or if none came. Example:\n"
         "  geminga perf canary --url pulsar://b1:6650,b2:6650 --admin-url http://b1:8080,b2:8080",
     .options = &table,
+    .aliases = aliases,
     .run = run_canary,
 };

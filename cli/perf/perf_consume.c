@@ -89,7 +89,7 @@ static const struct rt_option read_options[] = {
 };
 static const struct rt_option_table read_table = OPTION_TABLE("perf read", read_options);
 
-static const struct pulsar_short consume_shorts[] = {
+static const struct cli_alias consume_aliases[] = {
     {"-t", "--num-topics"},
     {"-n", "--num-consumers"},
     {"-ns", "--num-subscriptions"},
@@ -104,12 +104,13 @@ static const struct pulsar_short consume_shorts[] = {
     {"-m", "--num-messages"},
     {"-time", "--test-duration"},
     {"-u", "--service-url"},
+    {0},
 };
-static const struct pulsar_short read_shorts[] = {
+static const struct cli_alias read_aliases[] = {
     {"-t", "--num-topics"},          {"-r", "--rate"},
     {"-m", "--start-message-id"},    {"-n", "--num-messages"},
     {"-q", "--receiver-queue-size"}, {"-time", "--test-duration"},
-    {"-u", "--service-url"},
+    {"-u", "--service-url"},         {0},
 };
 
 struct load;
@@ -322,8 +323,7 @@ static int load_run(struct load *load, const char *const *topics, size_t topic_c
     return pulsar_run(&load->run, load->name, &config->access);
 }
 
-static int run_any(const struct cli_call *call, bool is_reader, const struct pulsar_short *shorts,
-                   size_t short_count) {
+static int run_any(const struct cli_call *call, bool is_reader) {
     struct consume_config config = {.topics = 0};
     struct load *load = RT_NEW(struct load);
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
@@ -331,7 +331,7 @@ static int run_any(const struct cli_call *call, bool is_reader, const struct pul
     load->name = is_reader ? "perf read" : "perf consume";
     load->is_reader = is_reader;
     load->config = &config;
-    int status = pulsar_config_load(call, load->name, shorts, short_count, &config, rest, &count);
+    int status = pulsar_config_load(call, load->name, &config, rest, &count);
     if (!status) {
         status = load_run(load, rest, count);
         rt_config_fini(call->command->options, &config);
@@ -346,11 +346,11 @@ static int run_any(const struct cli_call *call, bool is_reader, const struct pul
 }
 
 static int run_consume(const struct cli_call *call) {
-    return run_any(call, false, consume_shorts, sizeof(consume_shorts) / sizeof(consume_shorts[0]));
+    return run_any(call, false);
 }
 
 static int run_read(const struct cli_call *call) {
-    return run_any(call, true, read_shorts, sizeof(read_shorts) / sizeof(read_shorts[0]));
+    return run_any(call, true);
 }
 
 const struct cli_command cli_command_perf_consume = {
@@ -362,6 +362,7 @@ const struct cli_command cli_command_perf_consume = {
         "Takes the flags of 'pulsar-perf consume'. Example:\n"
         "  geminga perf consume my-topic -ss sub -time 10",
     .options = &consume_table,
+    .aliases = consume_aliases,
     .run = run_consume,
 };
 
@@ -373,5 +374,6 @@ const struct cli_command cli_command_perf_read = {
         "Takes the flags of 'pulsar-perf read'. Example:\n"
         "  geminga perf read my-topic -m earliest -n 100000",
     .options = &read_table,
+    .aliases = read_aliases,
     .run = run_read,
 };

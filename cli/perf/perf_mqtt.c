@@ -92,11 +92,16 @@ static const struct rt_option options[] = {
 };
 static const struct rt_option_table table = OPTION_TABLE("perf mqtt", options);
 
-static const struct pulsar_short shorts[] = {
-    {"-u", "--mqtt-url"},     {"--url", "--mqtt-url"},
-    {"-q", "--qos"},          {"-s", "--size"},
-    {"-r", "--rate"},         {"-o", "--max-outstanding"},
-    {"-m", "--num-messages"}, {"-time", "--test-duration"},
+static const struct cli_alias aliases[] = {
+    {"-u", "--mqtt-url"},
+    {"--url", "--mqtt-url"},
+    {"-q", "--qos"},
+    {"-s", "--size"},
+    {"-r", "--rate"},
+    {"-o", "--max-outstanding"},
+    {"-m", "--num-messages"},
+    {"-time", "--test-duration"},
+    {0},
 };
 
 struct command {
@@ -217,8 +222,7 @@ static int run_mqtt(const struct cli_call *call) {
     const char **words = rt_arena_zero(&command->arena, (size_t)call->argc + 1, sizeof(*words));
     struct rt_why why = {{0}};
     size_t count = 0;
-    int status = pulsar_config_load(call, "perf mqtt", shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &command->config, words, &count);
+    int status = pulsar_config_load(call, "perf mqtt", &command->config, words, &count);
     if (!status) {
         command->run.config = &command->config;
         command->run.scenario = scenario_find(words, count);
@@ -250,5 +254,6 @@ const struct cli_command cli_command_perf_mqtt = {
         "Example:\n"
         "  geminga perf mqtt --publishers 1000 --subscribers 10 --groups 10 -r 0 -time 10s",
     .options = &table,
+    .aliases = aliases,
     .run = run_mqtt,
 };

@@ -96,7 +96,7 @@ static const struct rt_option options[] = {
 };
 static const struct rt_option_table table = OPTION_TABLE("perf produce", options);
 
-static const struct pulsar_short shorts[] = {
+static const struct cli_alias aliases[] = {
     {"-r", "--rate"},
     {"-s", "--size"},
     {"-m", "--num-messages"},
@@ -120,6 +120,7 @@ static const struct pulsar_short shorts[] = {
     {"-ef", "--exit-on-failure"},
     {"-nmt", "--num-message-per-transaction"},
     {"-u", "--service-url"},
+    {0},
 };
 
 struct load;
@@ -462,8 +463,7 @@ static int run_produce(const struct cli_call *call) {
     struct load *load = RT_NEW(struct load);
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
     size_t count = 0;
-    int status = pulsar_config_load(call, "perf produce", shorts,
-                                    sizeof(shorts) / sizeof(shorts[0]), &config, rest, &count);
+    int status = pulsar_config_load(call, "perf produce", &config, rest, &count);
     load->config = &config;
     if (!status) {
         status = load_run(load, rest, count);
@@ -487,5 +487,6 @@ const struct cli_command cli_command_perf_produce = {
         "Takes the flags of 'pulsar-perf produce'. Example:\n"
         "  geminga perf produce my-topic -r 0 -s 1K --payload-kind random -time 10s",
     .options = &table,
+    .aliases = aliases,
     .run = run_produce,
 };

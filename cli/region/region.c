@@ -11,12 +11,10 @@ static const char former_usage[] =
 // `word_refusal` may be NULL. It is also printed after an error in the flags.
 static int command_run(const struct cli_call *call, size_t words_min, size_t words_max,
                        const char *word_refusal, int (*action)(struct region_run *run)) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct region_run run = {.word_count = 0};
     const char *name = rt_arena_print(&run.arena, "region %s", call->command->name);
     run.words = rt_arena_zero(&run.arena, (size_t)call->argc + 1, sizeof(*run.words));
-    int status = pulsar_config_load(call, name, shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &run.flags, run.words, &run.word_count);
+    int status = pulsar_config_load(call, name, &run.flags, run.words, &run.word_count);
     bool is_loaded = status == CLI_OK;
     if (word_refusal && run.word_count) {
         pulsar_complain(name, "%s", word_refusal);

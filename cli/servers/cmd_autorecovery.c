@@ -325,16 +325,10 @@ static void security_set(struct cli_recovery *self, const struct bookie_config *
     self->options.access.bookie_tls = bookie_config_client_tls(bookie);
 }
 
-static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
-    (void)extra, (void)key, (void)value, (void)why;
-    return true;
-}
-
 // A process of its own takes TLS and logins from the file and the environment, as a bookie does.
 // Warnings about the file were printed when the keys of auto-recovery were read.
 static rt_err security_load(struct process *p, const struct rt_config_source *source) {
-    struct rt_config_extra extra = {.take = any_key_accept};
+    struct rt_config_extra extra = {.take = cli_accept_any_key};
     const struct rt_config_source keys = {
         .file = source->file, .environment = source->environment, .extra = &extra};
     struct rt_config_report report = {0};

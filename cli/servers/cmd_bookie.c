@@ -195,15 +195,6 @@ static rt_err machine_open(struct process *p, const struct rt_config_source *sou
 // AUTO-RECOVERY beside the bookie reads the same file and environment, and those flags that concern
 // it.
 
-static bool is_flag_of(const char *flag, const char *key) {
-    for (flag += 2; *flag && *flag != '='; flag++) {
-        if (*flag == '-') continue;  // --zk-servers means zkServers
-        if (!*key || (*flag | ' ') != (*key | ' ')) return false;
-        key++;
-    }
-    return !*key;
-}
-
 static bool is_for_recovery(const char *flag) {
     static const char *const keys[] = {"metadataServiceUri",
                                        "zkServers",
@@ -224,7 +215,7 @@ static bool is_for_recovery(const char *flag) {
                                        "minNumRacksPerWriteQuorum",
                                        "enforceMinNumRacksPerWriteQuorum"};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        if (is_flag_of(flag, keys[i])) return true;
+        if (cli_is_spelling(flag, keys[i])) return true;
     }
     return false;
 }

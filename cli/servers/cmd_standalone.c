@@ -142,15 +142,9 @@ static int config_open(struct process *p) {
     return err ? CLI_FAILED : CLI_OK;
 }
 
-static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
-    (void)extra, (void)key, (void)value, (void)why;
-    return true;
-}
-
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
 static int tiers_config_open(struct process *p) {
-    struct rt_config_extra extra = {.take = any_key_accept};
+    struct rt_config_extra extra = {.take = cli_accept_any_key};
     const char *file = p->config.file[0] != '\0' ? p->config.file : NULL;
     struct rt_config_source source = {
         .file = file, .environment = p->call->environment, .extra = &extra};

@@ -3,15 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/shared/command.h"
+
 enum { NAME_SIZE = 128 };
 
 const char *client_conf_variable(const char *const *environment, const char *name) {
-    size_t size = strlen(name);
-    for (size_t i = 0; environment && environment[i]; i++) {
-        if (strncmp(environment[i], name, size) != 0 || environment[i][size] != '=') continue;
-        return environment[i][size + 1] ? environment[i] + size + 1 : NULL;
-    }
-    return NULL;
+    const char *value = cli_variable(environment, name);
+    return value[0] ? value : NULL;
 }
 
 bool client_conf_name_is_valid(const char *name) {

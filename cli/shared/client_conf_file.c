@@ -5,6 +5,7 @@
 
 #include "cli/shared/client_conf.h"
 #include "cli/shared/command.h"
+#include "runtime/mem.h"
 
 // CREDENTIALS
 
@@ -48,33 +49,25 @@ static const struct rt_option options[] = {{.name = "metadataStoreUrl",
                                             .help = "Addresses of the metadata servers."}};
 static const struct rt_option_table table = {.name = "client.conf", .options = options, .count = 1};
 
-static bool accept_any_key(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
-    (void)extra;
-    (void)key;
-    (void)value;
-    (void)why;
-    return true;
-}
-
 int client_conf_metadata_servers(const char *command, const char *const *environment,
-                                 const char *fallback, struct rt_buf *servers) {
+                                 char **servers) {
     struct rt_buf path = {0};
     struct metadata_keys keys;
     struct rt_config_report report = {0};
-    struct rt_config_extra extra = {.take = accept_any_key};
+    struct rt_config_extra extra = {.take = cli_accept_any_key};
     if (!client_conf_find(environment, &path)) return CLI_OK;
     const struct rt_config_source source = {.file = (const char *)path.data, .extra = &extra};
     rt_err err = rt_config_load(&table, &keys, &source, &report, NULL, NULL);
     cli_print_report(command, &report);
-    if (!err && keys.store_url[0])
-        rt_buf_print(servers, "%s%c", keys.store_url + (strncmp(keys.store_url, "zk:", 3) ? 0 : 3),
-                     0);
-    else if (!err)
+    if (!err && keys.store_url[0]) {
+        rt_free(*servers);
+        *servers = rt_strdup(keys.store_url + (strncmp(keys.store_url, "zk:", 3) ? 0 : 3));
+    } else if (!err) {
         fprintf(stderr,
                 "geminga %s: note: %s has no metadataStoreUrl, so %s is used; 'geminga context "
                 "save' takes --metadata-store-url\n",
-                command, source.file, fallback);
+                command, source.file, *servers);
+    }
     rt_config_fini(&table, &keys);
     rt_config_report_fini(&report);
     rt_buf_fini(&path);

@@ -8,10 +8,10 @@
 // The parser of configuration files keeps both in secrets, because passwords may contain them.
 void client_conf_clean_params(const char *text, struct rt_buf *out);
 
-// Appends the metadata servers of the client.conf in use, as "host:port,host:port/chroot" with a
-// NUL. If there are none, appends nothing and returns CLI_OK; if a file lacks them, it says on
-// stderr that the command uses `fallback`. Returns CLI_USAGE after printing the file's errors.
+// Replaces the allocated text `*servers` by the metadata servers of the client.conf in use, as
+// "host:port,host:port/chroot". If a file lacks them, it says on stderr that `*servers` is used.
+// Returns CLI_USAGE after printing the file's errors.
 int client_conf_metadata_servers(const char *command, const char *const *environment,
-                                 const char *fallback, struct rt_buf *servers);
+                                 char **servers);
 
 #endif

@@ -10,6 +10,7 @@ struct cli_call {
     const char *const *argv;
     const char *const *environment;
     const struct cli_command *command;  // the subcommand that was called
+    const struct cli_alias *aliases;    // of that one, or else of its parent
     // For `geminga config check`: a server makes the checks of its start, prints what they found,
     // and returns before it opens a port, its log or its data. It frees nothing then.
     bool is_rehearsal;
@@ -18,12 +19,18 @@ struct cli_call {
 
 enum { CLI_OK = 0, CLI_FAILED = 1, CLI_USAGE = 2 };  // exit statuses
 
+// A short flag of Pulsar's tools, which may have several letters, or a further name of a long flag.
+struct cli_alias {
+    const char *name, *flag;  // "-m", "--messages"
+};
+
 struct cli_command {
     const char *name;
     const char *summary;                    // one line, for the list of commands
     const char *usage;                      // arguments, shown after the name
     const char *about;                      // a paragraph for the help text
     const struct rt_option_table *options;  // NULL: none
+    const struct cli_alias *aliases;        // ended by {0}, also for its subcommands; NULL: none
     bool has_log_flags;                     // accepts the flags of cli_serve_from_file()
     int (*run)(const struct cli_call *call);
     // For a command whose arguments have help of their own: prints that help and sets the exit
@@ -70,6 +77,17 @@ extern const struct cli_command cli_command_perf_mqtt;
 extern const struct cli_command cli_command_perf_amqp;
 
 const char *cli_version(void);  // "0.1.0 (git description)"
+
+// Whether an argument is this flag, alone or with =VALUE.
+bool cli_has_flag(const struct cli_call *call, const char *flag);
+// Whether `given` is the option's name: dry-run, dryRun and DRY_RUN are one. It may go on with
+// =VALUE.
+bool cli_is_spelling(const char *given, const char *name);
+// Returns the value of a variable; "" if it is not set.
+const char *cli_variable(const char *const *environment, const char *name);
+// The `take` of a struct rt_config_extra, for a file whose other keys are checked elsewhere.
+bool cli_accept_any_key(struct rt_config_extra *extra, const char *key, const char *value,
+                        struct rt_why *why);
 
 // Prints each line of a report to stderr, after "geminga COMMAND: ".
 void cli_print_report(const char *command, const struct rt_config_report *report);

@@ -1,24 +1,13 @@
 #include "cli/shared/own_flags.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "runtime/mem.h"
 
-// dry-run, dryRun and DRY_RUN are one name. `given` may go on with =VALUE.
-static bool is_spelling(const char *given, const char *name) {
-    for (; *given && *given != '='; given++) {
-        if (*given == '-' || *given == '_') continue;
-        if (tolower((unsigned char)*given) != tolower((unsigned char)*name)) return false;
-        name++;
-    }
-    return !*name;
-}
-
 static bool is_own(struct own_flags own, const char *given, const char *prefix) {
     if (strncmp(given, prefix, strlen(prefix)) != 0) return false;
     for (size_t i = 0; i < own.count; i++) {
-        if (is_spelling(given + strlen(prefix), own.options[i].name)) return true;
+        if (cli_is_spelling(given + strlen(prefix), own.options[i].name)) return true;
     }
     return false;
 }
@@ -27,8 +16,8 @@ static bool is_own(struct own_flags own, const char *given, const char *prefix) 
 static const char *empty_find(const struct cli_call *call, struct own_flags own) {
     for (int i = 0; i < call->argc && strcmp(call->argv[i], "--") != 0; i++) {
         const char *flag = call->argv[i], *equals = strchr(flag, '=');
-        for (size_t j = 0; j < own.short_count; j++) {
-            if (strcmp(flag, own.shorts[j].name) == 0) flag = own.shorts[j].flag;
+        for (const struct cli_alias *alias = call->aliases; alias && alias->name; alias++) {
+            if (strcmp(flag, alias->name) == 0) flag = alias->flag;
         }
         const bool is_empty = equals ? !equals[1] : i + 1 < call->argc && !call->argv[i + 1][0];
         if (is_empty && is_own(own, flag, "--")) return flag;
@@ -52,8 +41,7 @@ int own_flags_load(const struct cli_call *call, const char *command, struct own_
             environment[kept++] = call->environment[i];
     }
     narrowed.environment = environment;
-    const int status = pulsar_config_load(&narrowed, command, own.shorts, own.short_count, config,
-                                          rest, rest_count);
+    const int status = pulsar_config_load(&narrowed, command, config, rest, rest_count);
     rt_free((void *)environment);
     return status;
 }

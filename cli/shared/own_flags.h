@@ -9,8 +9,6 @@
 struct own_flags {
     const struct rt_option *options;  // a part of the command's table
     size_t count;
-    const struct pulsar_short *shorts;  // all of the command
-    size_t short_count;
 };
 
 // Otherwise like pulsar_config_load().

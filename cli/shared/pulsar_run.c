@@ -34,12 +34,17 @@ void pulsar_complain(const char *command, const char *format, ...) {
 
 // Replaces a short flag or alias by its long flag. An alias that is itself a long flag may have its
 // value after `=`.
-static const char *long_flag(const char *argument, const struct pulsar_short *shorts, size_t count,
+static const char *long_flag(const char *argument, const struct cli_call *call,
                              struct rt_arena *arena) {
-    size_t size = strncmp(argument, "--", 2) == 0 ? strcspn(argument, "=") : strlen(argument);
-    for (size_t i = 0; i < count; i++) {
-        if (rt_bytes_equal(RT_BYTES(argument, size), rt_bytes_of(shorts[i].name)))
-            return rt_arena_print(arena, "%s%s", shorts[i].flag, argument + size);
+    const size_t size = strncmp(argument, "--", 2) == 0 ? strcspn(argument, "=") : strlen(argument);
+    const struct rt_bytes name = RT_BYTES(argument, size);
+    if (rt_bytes_equal(name, RT_BYTES_LITERAL("--url")) &&
+        !rt_config_option(call->command->options, "serviceUrl") &&
+        rt_config_option(call->command->options, "adminUrl"))
+        return rt_arena_print(arena, "--admin-url%s", argument + size);
+    for (const struct cli_alias *alias = call->aliases; alias && alias->name; alias++) {
+        if (rt_bytes_equal(name, rt_bytes_of(alias->name)))
+            return rt_arena_print(arena, "%s%s", alias->flag, argument + size);
     }
     return argument;
 }
@@ -141,8 +146,7 @@ static rt_err conf_params_clean(const struct cli_call *call, void *config) {
     return err;
 }
 
-int pulsar_config_load(const struct cli_call *call, const char *command,
-                       const struct pulsar_short *shorts, size_t short_count, void *config,
+int pulsar_config_load(const struct cli_call *call, const char *command, void *config,
                        const char **rest, size_t *rest_count) {
     const struct rt_option_table *table = call->command->options;
     const char **arguments = rt_alloc_zero((size_t)call->argc + 1, sizeof(*arguments));
@@ -152,8 +156,7 @@ int pulsar_config_load(const struct cli_call *call, const char *command,
     // `geminga context save` has these options too, but must not inherit from another context.
     bool connects = call->command != &cli_command_context &&
                     (rt_config_option(table, "serviceUrl") || rt_config_option(table, "adminUrl"));
-    for (int i = 0; i < call->argc; i++)
-        arguments[i] = long_flag(call->argv[i], shorts, short_count, &arena);
+    for (int i = 0; i < call->argc; i++) arguments[i] = long_flag(call->argv[i], call, &arena);
     struct rt_config_source source = {
         .environment = call->environment, .argc = call->argc, .argv = arguments};
     if (connects && client_conf_find(call->environment, &conf.path)) {

@@ -48,14 +48,6 @@ struct pulsar_access {
         DURATION_OPTION("operationTimeout", PULSAR_AT(operation_timeout_ms), "30s", RT_NS_PER_MS, \
                         1, 24 * 3600 * 1000, "Longest time to wait for a reply of a broker.")
 
-// Short flags of Pulsar's tools, some with two letters, and further names of long flags.
-struct pulsar_short {
-    const char *name, *flag;  // "-m", "--messages"
-};
-
-// Lets commands of the admin API accept --url, which is what the other commands call their address.
-#define ADMIN_URL_FLAG ((const struct pulsar_short){"--url", "--admin-url"})
-
 struct pulsar_run {
     const char *command;  // for error messages
     struct rt_machine *machine;
@@ -81,8 +73,8 @@ struct pulsar_run {
 
 // Fills the configuration from flags and environment. Arguments that are not flags are returned in
 // `rest`, which needs room for call->argc entries. Returns CLI_USAGE after printing an error.
-int pulsar_config_load(const struct cli_call *call, const char *command,
-                       const struct pulsar_short *shorts, size_t short_count, void *config,
+// Commands of the admin API also accept --url, which is what the others call their address.
+int pulsar_config_load(const struct cli_call *call, const char *command, void *config,
                        const char **rest, size_t *rest_count);
 
 // Runs the command until it ends. Returns the exit status.

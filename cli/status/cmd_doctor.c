@@ -88,30 +88,22 @@ static int examine_host(const void *config) {
     return examine(config, false);
 }
 
-static bool has_flag(const struct cli_call *call, const char *kebab, const char *camel) {
-    for (int i = 0; i < call->argc; i++) {
-        const struct rt_bytes flag = RT_BYTES(call->argv[i], strcspn(call->argv[i], "="));
-        if (rt_bytes_equal(flag, rt_bytes_of(kebab)) || rt_bytes_equal(flag, rt_bytes_of(camel)))
-            return true;
-    }
-    return false;
-}
-
 static int run_doctor(const struct cli_call *call) {
     struct doctor_config config;
-    int status = pulsar_config_load(call, "doctor", &ADMIN_URL_FLAG, 1, &config, NULL, NULL);
+    int status = pulsar_config_load(call, "doctor", &config, NULL, NULL);
     if (status) return status;
-    if (!has_flag(call, "--request-timeout", "--requestTimeout"))
+    if (!cli_has_flag(call, "--request-timeout") && !cli_has_flag(call, "--requestTimeout"))
         config.access.timeout_s = config.bundle[0] ? BUNDLE_REQUEST_S : NODE_SILENCE_S;
     // Only a flag names a node: the address of a context is that of the cluster, not of a node on
     // this computer.
-    const bool has_node = has_flag(call, "--url", "--url") ||
-                          has_flag(call, "--admin-url", "--adminUrl") ||
-                          has_flag(call, "--web-service-url", "--webServiceUrl");
+    const bool has_node = cli_has_flag(call, "--url") || cli_has_flag(call, "--admin-url") ||
+                          cli_has_flag(call, "--adminUrl") ||
+                          cli_has_flag(call, "--web-service-url") ||
+                          cli_has_flag(call, "--webServiceUrl");
     if (config.bundle[0]) {
         status = bundle_write(&(struct bundle_request){config.bundle, config.servers,
                                                        &config.access, examine_host, &config});
-    } else if (config.servers[0] || has_flag(call, "--bundle", "--bundle")) {
+    } else if (config.servers[0] || cli_has_flag(call, "--bundle")) {
         pulsar_complain("doctor", "the name of the archive is missing: give --bundle FILE");
         status = CLI_USAGE;
     } else {

@@ -123,7 +123,7 @@ static int status_show(struct admin_session *session, const struct status_config
 static int run_status(const struct cli_call *call) {
     struct status_config config, defaults;
     struct admin_session session;
-    int status = pulsar_config_load(call, command_name, &ADMIN_URL_FLAG, 1, &config, NULL, NULL);
+    int status = pulsar_config_load(call, command_name, &config, NULL, NULL);
     if (status) return status;
     rt_config_defaults(&table, &defaults);
     if (config.access.timeout_s == defaults.access.timeout_s) config.access.timeout_s = TIMEOUT_S;

@@ -231,4 +231,5 @@ const struct cli_command cli_command_groups = {
         "subscription of MQTT.",
     .parts = parts,
     .part_count = &part_count,
+    .aliases = view_aliases,
 };

@@ -294,4 +294,5 @@ const struct cli_command cli_command_topics = {
     .about = "'geminga admin topics' has the further commands of pulsar-admin.",
     .parts = parts,
     .part_count = &part_count,
+    .aliases = view_aliases,
 };

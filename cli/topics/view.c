@@ -16,6 +16,9 @@
 
 enum { REQUESTS_AT_ONCE = 32, TIMEOUT_S = 10 };
 
+const struct cli_alias view_aliases[] = {
+    {"-n", "--namespace"}, {"-p", "--partitions"}, {"-t", "--topic"}, {0}};
+
 // RUNNING
 
 static bool namespace_is_valid(const char *space) {
@@ -44,16 +47,13 @@ static int action_run(struct view *view, const char *name, int (*action)(struct 
 
 int view_run(const struct cli_call *call, const char *noun, size_t words_min, size_t words_max,
              int (*action)(struct view *view)) {
-    static const struct pulsar_short shorts[] = {
-        {"--url", "--admin-url"}, {"-n", "--namespace"}, {"-p", "--partitions"}, {"-t", "--topic"}};
     struct view view = {.word_count = 0};
     const char *name = rt_arena_print(&view.arena, "%s %s", noun, call->command->name);
     view.words =
         (const char **)rt_arena_zero(&view.arena, (size_t)call->argc + 1, sizeof(*view.words));
     const struct rt_option_table *table = call->command->options;
     const struct own_flags own = {table->options,
-                                  (size_t)(rt_config_option(table, "adminUrl") - table->options),
-                                  shorts, sizeof(shorts) / sizeof(shorts[0])};
+                                  (size_t)(rt_config_option(table, "adminUrl") - table->options)};
     int status = own_flags_load(call, name, own, &view.flags, view.words, &view.word_count);
     if (!status) {
         status = CLI_USAGE;

@@ -23,6 +23,8 @@ struct view_flags {
     TEXT_OPTION("namespace", VIEW_AT(space), "", \
                 "-n: TENANT/NAMESPACE of short names, instead of public/default.")
 
+extern const struct cli_alias view_aliases[];
+
 struct view {
     struct admin_session session;
     struct view_flags flags;

@@ -81,12 +81,10 @@ static int source_import(const struct users_import_flags *flags, const char *con
 }
 
 static int run_import(const struct cli_call *call) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}, {"-n", "--namespace"}};
     struct users_import_flags flags;
     const char **words = rt_alloc_zero((size_t)call->argc + 1, sizeof(*words));
     size_t count = 0;
-    int status = pulsar_config_load(call, command_name, shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &flags, words, &count);
+    int status = pulsar_config_load(call, command_name, &flags, words, &count);
     if (!status) {
         status = source_import(&flags, words, count);
         rt_config_fini(&table, &flags);

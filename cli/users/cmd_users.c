@@ -151,6 +151,8 @@ static const struct cli_command *const parts[] = {&own[0],
                                                   &users_command_import};
 static const size_t part_count = sizeof(parts) / sizeof(parts[0]);
 
+static const struct cli_alias aliases[] = {{"-n", "--namespace"}, {0}};
+
 const struct cli_command cli_command_users = {
     .name = "users",
     .summary = "Manage the users of a cluster, and the rules for what they may do.",
@@ -162,4 +164,5 @@ const struct cli_command cli_command_users = {
         "  geminga users can ann produce orders --user admin",
     .parts = parts,
     .part_count = &part_count,
+    .aliases = aliases,
 };

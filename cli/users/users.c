@@ -7,12 +7,10 @@
 
 int users_run(const struct cli_call *call, size_t words_min, size_t words_max,
               int (*action)(struct users_run *run)) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}, {"-n", "--namespace"}};
     struct users_run run = {.word_count = 0};
     const char *name = rt_arena_print(&run.arena, "users %s", call->command->name);
     run.words = rt_arena_zero(&run.arena, (size_t)call->argc + 1, sizeof(*run.words));
-    int status = pulsar_config_load(call, name, shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &run.flags, run.words, &run.word_count);
+    int status = pulsar_config_load(call, name, &run.flags, run.words, &run.word_count);
     bool is_loaded = status == CLI_OK;
     if (is_loaded && (run.word_count < words_min || run.word_count > words_max)) {
         pulsar_complain(name, "expected %s; --help says more", call->command->usage);

@@ -227,17 +227,6 @@ static bool is_server_given(const struct cli_call *call, int flag_count) {
            client_conf_variable(call->environment, "GEMINGA_server");
 }
 
-static int context_apply(const struct cli_call *call, struct zk_config *config) {
-    struct rt_buf servers = {0};
-    int status = client_conf_metadata_servers("zk", call->environment, config->server, &servers);
-    if (servers.size) {
-        rt_free(config->server);
-        config->server = rt_strdup((const char *)servers.data);
-    }
-    rt_buf_fini(&servers);
-    return status;
-}
-
 static int run_zk(const struct cli_call *call) {
     struct zk_config config;
     struct rt_config_report report = {.errors = 0};
@@ -249,7 +238,8 @@ static int run_zk(const struct cli_call *call) {
     cli_print_report("zk", &report);
     rt_config_report_fini(&report);
     int status = err ? CLI_USAGE : CLI_OK;
-    if (!status && !is_server_given(call, at)) status = context_apply(call, &config);
+    if (!status && !is_server_given(call, at))
+        status = client_conf_metadata_servers("zk", call->environment, &config.server);
     if (!status) status = run_with_security(&config, call, at);
     rt_config_fini(&table, &config);
     return status;

@@ -18,5 +18,5 @@ gem_unit_test(cli
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_choice.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_help.c
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_help_texts.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
         ${PROJECT_SOURCE_DIR}/cli/shared/client_conf.c ${PROJECT_SOURCE_DIR}/cli/shared/client_conf_file.c
-        ${PROJECT_SOURCE_DIR}/cli/shared/print_report.c ${PROJECT_SOURCE_DIR}/cli/status/status_json.c
+        ${PROJECT_SOURCE_DIR}/cli/shared/command.c ${PROJECT_SOURCE_DIR}/cli/status/status_json.c
     DEPENDS gem_broker_health gem_broker_topic gem_client gem_proto gem_runtime)
