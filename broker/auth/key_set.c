@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "runtime/json/members.h"
 #include "runtime/mem.h"
 #include "runtime/text/base64.h"
 #include "runtime/tls/tls_jwk.h"
@@ -11,10 +12,6 @@ struct set_key {
     char *algorithm;  // NULL allows each algorithm that fits the key.
     struct rt_public_key *key;
 };
-
-static const char *member_text(const json_t *object, const char *name) {
-    return json_string_value(json_object_get(object, name));
-}
 
 // DISCOVERY
 
@@ -37,7 +34,8 @@ struct issuer_discovery key_set_discovery_parse(struct rt_bytes document, bool r
     struct issuer_discovery found = {0};
     json_t *parsed = NULL;
     if (rt_json_parse(document, &parsed, NULL)) return found;
-    const char *issuer = member_text(parsed, "issuer"), *url = member_text(parsed, "jwks_uri");
+    const char *issuer = rt_json_string_of(parsed, "issuer"),
+               *url = rt_json_string_of(parsed, "jwks_uri");
     if (issuer && is_one_word(rt_bytes_of(issuer)))
         found.issuer = rt_arena_optional_text(arena, issuer);
     if (url && key_set_url_is_valid(rt_bytes_of(url), requires_https))
@@ -54,19 +52,19 @@ bool key_set_allows(const char *algorithm) {
 }
 
 static bool signs_tokens(const json_t *jwk) {
-    const char *use = member_text(jwk, "use"), *algorithm = member_text(jwk, "alg");
+    const char *use = rt_json_string_of(jwk, "use"), *algorithm = rt_json_string_of(jwk, "alg");
     const json_t *operations = json_object_get(jwk, "key_ops");
     return (!use || strcmp(use, "sig") == 0) && (!algorithm || key_set_allows(algorithm)) &&
            (!operations || rt_json_has_text(operations, "verify"));
 }
 
 static bool number_decode(const json_t *jwk, const char *name, struct rt_buf *number) {
-    const char *text = member_text(jwk, name);
+    const char *text = rt_json_string_of(jwk, name);
     return text && !rt_base64_decode(rt_bytes_of(text), number);
 }
 
 static struct rt_public_key *public_key_parse(const json_t *jwk) {
-    const char *type = member_text(jwk, "kty"), *curve = member_text(jwk, "crv");
+    const char *type = rt_json_string_of(jwk, "kty"), *curve = rt_json_string_of(jwk, "crv");
     struct rt_buf a = {0}, b = {0};
     struct rt_public_key *key = NULL;
     if (!type || !signs_tokens(jwk)) return NULL;
@@ -84,7 +82,7 @@ static void keys_add(struct key_set *set, const json_t *jwks) {
     set->keys = rt_alloc_zero(json_array_size(jwks) + 1, sizeof(*set->keys));
     for (size_t i = 0; i < json_array_size(jwks); i++) {
         const json_t *jwk = json_array_get(jwks, i);
-        const char *id = member_text(jwk, "kid"), *algorithm = member_text(jwk, "alg");
+        const char *id = rt_json_string_of(jwk, "kid"), *algorithm = rt_json_string_of(jwk, "alg");
         struct rt_public_key *key = public_key_parse(jwk);
         if (!key) continue;
         set->keys[set->count++] =

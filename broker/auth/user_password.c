@@ -13,17 +13,12 @@ static_assert(BROKER_PASSWORD_ENTROPY_BYTES >= BROKER_SCRAM_KINDS * BROKER_SCRAM
 
 // READING
 
-static struct rt_bytes member_of(const json_t *object, const char *name) {
-    const char *text = json_string_value(json_object_get(object, name));
-    return rt_bytes_of(text ? text : "");
-}
-
 static bool is_derived(const json_t *password) {
     return json_is_true(json_object_get(password, "isDerived"));
 }
 
 struct rt_bytes broker_password_hash(const json_t *password) {
-    return member_of(password, "hash");
+    return rt_bytes_of(rt_json_text_of(password, "hash"));
 }
 
 uint64_t broker_password_id(const json_t *password) {
@@ -33,8 +28,9 @@ uint64_t broker_password_id(const json_t *password) {
 
 struct rt_bytes broker_password_scram(const json_t *password,
                                       const struct broker_scram_kind *kind) {
-    struct rt_bytes hash = member_of(password, "hash");
-    if (broker_scram_verifier_of(hash).kind != kind) hash = member_of(password, "other");
+    struct rt_bytes hash = rt_bytes_of(rt_json_text_of(password, "hash"));
+    if (broker_scram_verifier_of(hash).kind != kind)
+        hash = rt_bytes_of(rt_json_text_of(password, "other"));
     return broker_scram_verifier_of(hash).kind == kind ? hash : RT_BYTES_LITERAL("");
 }
 
@@ -123,7 +119,7 @@ static rt_err cleartext_validate(struct rt_bytes clear, struct rt_why *why) {
 
 static json_t *password_derive(const json_t *former, struct rt_bytes clear,
                                const uint8_t *entropy) {
-    const struct rt_bytes other = member_of(former, "other");
+    const struct rt_bytes other = rt_bytes_of(rt_json_text_of(former, "other"));
     const bool is_same = broker_hash_matches(broker_password_hash(former), clear) &&
                          (!other.size || is_derived(former) || broker_hash_matches(other, clear));
     struct rt_buf hashes[BROKER_SCRAM_KINDS] = {{0}};

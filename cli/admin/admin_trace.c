@@ -9,6 +9,7 @@
 #include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
+#include "runtime/json/members.h"
 #include "runtime/machine.h"
 #include "runtime/terminal.h"
 #include "runtime/text/time_text.h"
@@ -24,10 +25,6 @@ struct trace {
     uint64_t limit, time_max_s;
     uint64_t found, trimmed, scanned, indexed, unread;
 };
-
-static uint64_t number_of(const json_t *object, const char *name) {
-    return (uint64_t)json_integer_value(json_object_get(object, name));
-}
 
 // Returns the broker's answer, or NULL after printing an error.
 static json_t *json_fetch(struct admin_session *session, const struct rt_buf *path) {
@@ -57,7 +54,7 @@ static void history_print(const json_t *history) {
     size_t i;
     json_array_foreach(json_object_get(history, "events"), i, event) {
         char time[RT_TIME_TEXT_SIZE], label[2 * RT_TIME_TEXT_SIZE];
-        rt_time_print(number_of(event, "time"), time);
+        rt_time_print(rt_json_count_of(event, "time"), time);
         snprintf(label, sizeof(label), "  %s  ", time);
         line_print(label, rt_json_text_of(event, "subscription"), rt_json_text_of(event, "text"));
     }
@@ -72,7 +69,7 @@ static void message_print(const json_t *message) {
     if (json_object_get(message, "key")) line_print("  key ", "", rt_json_text_of(message, "key"));
     if (json_object_get(message, "publishTime")) {
         char label[2 * RT_TIME_TEXT_SIZE];
-        rt_time_print(number_of(message, "publishTime"), time);
+        rt_time_print(rt_json_count_of(message, "publishTime"), time);
         snprintf(label, sizeof(label), "  published %s by ", time);
         line_print(label, "", rt_json_text_of(message, "producer"));
     }
@@ -137,9 +134,10 @@ static bool next_page_show(struct trace *trace) {
     trace->found += json_array_size(messages);
     for (size_t i = 0; i < json_array_size(messages); i++)
         trace->trimmed += json_is_true(json_object_get(json_array_get(messages, i), "isTrimmed"));
-    trace->scanned += number_of(answer, "scannedEntries");
-    trace->indexed += number_of(answer, "indexedEntries");
-    trace->unread += number_of(answer, "opaqueEntries") + number_of(answer, "lostEntries");
+    trace->scanned += rt_json_count_of(answer, "scannedEntries");
+    trace->indexed += rt_json_count_of(answer, "indexedEntries");
+    trace->unread +=
+        rt_json_count_of(answer, "opaqueEntries") + rt_json_count_of(answer, "lostEntries");
     rt_buf_clear(&trace->from);
     rt_buf_print(&trace->from, "%s%c", rt_json_text_of(answer, "next"), 0);
     bool has_failed = *rt_json_text_of(answer, "error");

@@ -12,6 +12,7 @@
 #include "cli/status/status.h"
 #include "runtime/config/option_rows.h"
 #include "runtime/json/json.h"
+#include "runtime/json/members.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
@@ -48,10 +49,6 @@ static uint64_t now_ms(const struct admin_session *session) {
     return rt_loop_clock(rt_machine_loop(session->machine, 0)) / RT_NS_PER_MS;
 }
 
-static uint64_t number_of(const json_t *run, const char *name) {
-    return (uint64_t)json_integer_value(json_object_get(run, name));
-}
-
 static const char *path_of(const struct admin_session *session) {
     return session->own_headers ? STANDBY_ROUTES "backups" : "backups";
 }
@@ -59,11 +56,11 @@ static const char *path_of(const struct admin_session *session) {
 static void progress_print(const json_t *run) {
     struct rt_buf line = {0};
     rt_buf_print(&line, "%s", rt_json_text_of(run, "phase"));
-    if (number_of(run, "newBytes")) {
+    if (rt_json_count_of(run, "newBytes")) {
         rt_buf_print(&line, ": ");
-        status_size_print((double)number_of(run, "readBytes"), &line);
+        status_size_print((double)rt_json_count_of(run, "readBytes"), &line);
         rt_buf_print(&line, " of ");
-        status_size_print((double)number_of(run, "newBytes"), &line);
+        status_size_print((double)rt_json_count_of(run, "newBytes"), &line);
     }
     fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
     rt_buf_fini(&line);
@@ -72,7 +69,7 @@ static void progress_print(const json_t *run) {
 static int result_print(const json_t *run, bool is_json) {
     struct rt_buf line = {0};
     char time[RT_TIME_TEXT_SIZE];
-    if (json_object_get(run, "error") || !number_of(run, "id")) {
+    if (json_object_get(run, "error") || !rt_json_count_of(run, "id")) {
         pulsar_complain("backup", "%s", rt_json_text_of(run, "error"));
         return CLI_FAILED;
     }
@@ -82,9 +79,9 @@ static int result_print(const json_t *run, bool is_json) {
         rt_json_print(run, &line);
     } else {
         rt_buf_print(&line, "the backup of %s is in %s: %" PRIu64 " ledgers, ",
-                     rt_time_print(number_of(run, "cutMs"), time), rt_json_text_of(run, "to"),
-                     number_of(run, "ledgers"));
-        status_size_print((double)number_of(run, "uploadedBytes"), &line);
+                     rt_time_print(rt_json_count_of(run, "cutMs"), time),
+                     rt_json_text_of(run, "to"), rt_json_count_of(run, "ledgers"));
+        status_size_print((double)rt_json_count_of(run, "uploadedBytes"), &line);
         rt_buf_print(&line, " uploaded");
     }
     printf("%.*s\n", (int)line.size, (const char *)line.data);
@@ -96,7 +93,8 @@ static int result_print(const json_t *run, bool is_json) {
 static const json_t *result_find(const json_t *status, uint64_t number) {
     const json_t *runs = json_object_get(status, "runs");
     for (size_t i = 0; i < json_array_size(runs); i++) {
-        if (number_of(json_array_get(runs, i), "run") == number) return json_array_get(runs, i);
+        if (rt_json_count_of(json_array_get(runs, i), "run") == number)
+            return json_array_get(runs, i);
     }
     return NULL;
 }
@@ -112,7 +110,7 @@ static int backup_follow(struct admin_session *session, const struct backup_flag
         if (!status) return CLI_FAILED;
         const json_t *running = json_object_get(status, "running");
         const json_t *result = result_find(status, number);
-        bool is_running = number_of(running, "run") == number;
+        bool is_running = rt_json_count_of(running, "run") == number;
         int exit_status = result && !is_running ? result_print(result, flags->is_json) : -1;
         if (is_running) seen_ms = now_ms(session);
         if (is_running && seen_ms - shown_ms >= PROGRESS_MS) {
@@ -151,7 +149,7 @@ static int backup_request(struct admin_session *session, const struct backup_fla
     }
     if (session->status != 200) return admin_answer_show(session, "POST");
     if (rt_json_parse(answer, &run, NULL)) run = NULL;
-    uint64_t number = number_of(run, "run");
+    uint64_t number = rt_json_count_of(run, "run");
     json_decref(run);
     if (number) return backup_follow(session, flags, number);
     pulsar_complain("backup", "the broker's answer names no backup");

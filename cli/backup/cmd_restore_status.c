@@ -6,6 +6,7 @@
 #include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
+#include "runtime/json/members.h"
 #include "runtime/terminal.h"
 #include "runtime/text/time_text.h"
 
@@ -34,22 +35,19 @@ static const struct rt_option options[] = {
 static const struct rt_option_table table = {
     .name = NAME, .options = options, .count = sizeof(options) / sizeof(options[0])};
 
-static long long number_of(const json_t *record, const char *name) {
-    return json_integer_value(json_object_get(record, name));
-}
-
 static void progress_print(const json_t *record) {
     struct rt_buf line = {0};
     char time[RT_TIME_TEXT_SIZE];
     const char *problem = json_string_value(json_object_get(record, "problem"));
-    rt_buf_print(&line,
-                 "restored to %s: ", rt_time_print((uint64_t)number_of(record, "cutMs"), time));
-    if (number_of(record, "ledgersLeft")) {
-        status_size_print((double)number_of(record, "bytesCopied"), &line);
+    rt_buf_print(&line, "restored to %s: ",
+                 rt_time_print((uint64_t)rt_json_integer_of(record, "cutMs"), time));
+    if (rt_json_integer_of(record, "ledgersLeft")) {
+        status_size_print((double)rt_json_integer_of(record, "bytesCopied"), &line);
         rt_buf_print(&line, " of ");
-        status_size_print((double)number_of(record, "bytes"), &line);
-        rt_buf_print(&line, " copied, %lld of %lld ledgers left", number_of(record, "ledgersLeft"),
-                     number_of(record, "ledgers"));
+        status_size_print((double)rt_json_integer_of(record, "bytes"), &line);
+        rt_buf_print(&line, " copied, %lld of %lld ledgers left",
+                     rt_json_integer_of(record, "ledgersLeft"),
+                     rt_json_integer_of(record, "ledgers"));
     } else {
         rt_buf_print(&line, "all ledgers are on the bookies; the backup is not needed any more");
     }
@@ -67,7 +65,7 @@ static int status_follow(struct admin_session *session, const struct status_flag
         fflush(stdout);
         json_decref(shown);
         shown = record;
-        if (!flags->waits || !number_of(record, "ledgersLeft")) break;
+        if (!flags->waits || !rt_json_integer_of(record, "ledgersLeft")) break;
         cli_pause_now(session->machine, POLL_MS);
     }
     int status = record ? CLI_OK : CLI_FAILED;

@@ -11,6 +11,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/json/json.h"
+#include "runtime/json/members.h"
 #include "runtime/terminal.h"
 
 static const char command_name[] = "restore topics";
@@ -92,11 +93,6 @@ struct restoring {
     unsigned restored, present, failed;
 };
 
-static json_t *member_ensure(json_t *object, const char *key) {
-    if (!json_object_get(object, key)) json_object_set_new(object, key, json_object());
-    return json_object_get(object, key);
-}
-
 static void line_print(const char *before, const char *text) {
     fputs(before, stdout);
     rt_terminal_print_inline(stdout, rt_bytes_of(text));
@@ -142,8 +138,9 @@ static void object_add(struct restoring *self, json_t *object, struct rt_arena *
     if (!is_wanted(self, &name, whole)) return;
     if (!*instance)
         instance = rt_arena_print(arena, "cluster-%s", rt_json_text_of(object, "cluster"));
-    json_t *topic = member_ensure(member_ensure(self->installations, instance), whole);
-    json_t *log = member_ensure(topic, rt_arena_print(arena, "%d", name.partition));
+    json_t *topic =
+        rt_json_object_ensure(rt_json_object_ensure(self->installations, instance), whole);
+    json_t *log = rt_json_object_ensure(topic, rt_arena_print(arena, "%d", name.partition));
     json_object_set(log, index ? rt_arena_text(arena, RT_BYTES(key, (size_t)(index - key))) : key,
                     object);
 }

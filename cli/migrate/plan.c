@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/json/members.h"
 #include "runtime/terminal.h"
 
 enum { TEXT_SIZE = 2048 };
@@ -63,16 +64,12 @@ void plan_add_messages(struct plan *plan, const char *subject, struct rt_bytes m
     }
 }
 
-static const char *member_text(const json_t *object, const char *name) {
-    return json_string_value(json_object_get(object, name));
-}
-
 bool plan_mentions(const struct plan *plan, const char *word) {
     size_t i;
     const json_t *finding;
     for (unsigned level = 0; level < PLAN_LEVELS; level++) {
         json_array_foreach(plan->findings[level], i, finding) {
-            if (strstr(member_text(finding, "text"), word)) return true;
+            if (strstr(rt_json_string_of(finding, "text"), word)) return true;
         }
     }
     return false;
@@ -80,7 +77,7 @@ bool plan_mentions(const struct plan *plan, const char *word) {
 
 // Java prints a set as [a, b], and a value that may be missing as Optional[a] or Optional.empty.
 const char *plan_setting(struct plan *plan, const char *key) {
-    const char *text = member_text(plan->settings, key);
+    const char *text = rt_json_string_of(plan->settings, key);
     if (!text || strcmp(text, "null") == 0 || strcmp(text, "Optional.empty") == 0 ||
         strcmp(text, "{}") == 0)
         return "";
@@ -111,9 +108,10 @@ static void findings_print(const struct plan *plan, enum plan_level level) {
     if (!json_array_size(plan->findings[level])) printf("  nothing was found\n");
     json_array_foreach(plan->findings[level], i, finding) {
         fputs("  - ", stdout);
-        rt_terminal_print_inline(stdout, rt_bytes_of(member_text(finding, "subject")));
-        line_print(": ", member_text(finding, "text"));
-        if (member_text(finding, "remedy")) line_print("    ", member_text(finding, "remedy"));
+        rt_terminal_print_inline(stdout, rt_bytes_of(rt_json_string_of(finding, "subject")));
+        line_print(": ", rt_json_string_of(finding, "text"));
+        if (rt_json_string_of(finding, "remedy"))
+            line_print("    ", rt_json_string_of(finding, "remedy"));
     }
 }
 
@@ -130,7 +128,7 @@ void plan_print(const struct plan *plan) {
     printf("\nSTEPS (docs/from-pulsar.md has the reasons, and the way back)\n");
     json_array_foreach(plan->steps, i, step) {
         printf("%3zu", i + 1);
-        line_print(". ", member_text(step, "text"));
+        line_print(". ", rt_json_string_of(step, "text"));
         json_array_foreach(json_object_get(step, "commands"), j, command)
             line_print("       ", json_string_value(command));
     }

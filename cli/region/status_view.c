@@ -6,15 +6,12 @@
 #include "runtime/arena.h"
 #include "runtime/escape.h"
 #include "runtime/json/json.h"
+#include "runtime/json/members.h"
 #include "runtime/mem.h"
 
 #define NUMBER "%" JSON_INTEGER_FORMAT
 
 enum { COLUMNS = 5 };
-
-static json_int_t number_of(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
 
 static int name_compare(const void *one, const void *other) {
     return strcmp(rt_json_text_of(*(json_t *const *)one, "name"),
@@ -48,8 +45,8 @@ static const char *loss_text(const json_t *loss, const char *key, const char *kn
     if (json_is_integer(json_object_get(loss, key)))
         return rt_arena_print(arena, "%s" NUMBER,
                               json_is_true(json_object_get(loss, "isEstimate")) ? "~" : "",
-                              number_of(loss, key));
-    json_int_t known = number_of(loss, known_key);
+                              rt_json_integer_of(loss, key));
+    json_int_t known = rt_json_integer_of(loss, known_key);
     return known ? rt_arena_print(arena, "unknown, " NUMBER " or more", known) : "unknown";
 }
 
@@ -59,7 +56,7 @@ static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_
     list_print(json_object_get(space, "clusters"), &clusters);
     if (!clusters.size) rt_buf_print(&clusters, json_is_object(loss) ? "(single topics)" : "-");
     cells[0] = rt_json_text_of(space, "name");
-    cells[1] = rt_arena_print(arena, NUMBER, number_of(space, "topics"));
+    cells[1] = rt_arena_print(arena, NUMBER, rt_json_integer_of(space, "topics"));
     cells[2] = rt_arena_text(arena, rt_buf_bytes(&clusters));
     cells[3] = loss_text(loss, "messages", "knownMessages", arena);
     cells[4] = loss_text(loss, "seconds", "knownSeconds", arena);
@@ -91,7 +88,7 @@ static void table_print(const json_t *spaces, struct rt_buf *out) {
 static void gaps_print(const char *place, const json_t *gaps, struct rt_buf *out) {
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i), *examples = json_object_get(gap, "examples");
-        json_int_t count = number_of(gap, "count");
+        json_int_t count = rt_json_integer_of(gap, "count");
         rt_buf_print(out, "  %s: %s: ", place, rt_json_text_of(gap, "text"));
         if (!json_is_true(json_object_get(gap, "isUnknown")))
             rt_buf_print(out, NUMBER, count);
@@ -138,7 +135,7 @@ void region_status_print(const json_t *status, bool has_standby, struct rt_buf *
     section_print("Not protected:", &gaps, out);
     if (json_is_integer(json_object_get(status, "backupAgeSeconds")))
         rt_buf_print(out, "\nThe last backup is " NUMBER " s old.\n",
-                     number_of(status, "backupAgeSeconds"));
+                     rt_json_integer_of(status, "backupAgeSeconds"));
     else
         rt_buf_print(out, "\nThere is no backup.\n");
     if (*rt_json_text_of(status, "copy"))

@@ -86,11 +86,11 @@ static void cursors_describe(json_t *group) {
     const json_t *cursor;
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
-        json_array_append_new(
-            rows,
-            json_pack("{s:s, s:I, s:s, s:I}", "topic", rt_json_text_of(cursor, "partition"), "lag",
-                      view_number(cursor, "lag"), "lagUnit", rt_json_text_of(cursor, "lagUnit"),
-                      "bytes", view_number(cursor, "backlogSize")));
+        json_array_append_new(rows, json_pack("{s:s, s:I, s:s, s:I}", "topic",
+                                              rt_json_text_of(cursor, "partition"), "lag",
+                                              rt_json_integer_of(cursor, "lag"), "lagUnit",
+                                              rt_json_text_of(cursor, "lagUnit"), "bytes",
+                                              rt_json_integer_of(cursor, "backlogSize")));
     }
     // Uses the listener's count of a queue's messages, since its subscription may count fewer.
     if (group_kind_of(group) == GROUP_QUEUE && i == 1) {

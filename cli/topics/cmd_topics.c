@@ -13,14 +13,15 @@ enum { HOLDERS_SHOWN = 2 };
 static void holder_add(json_t *holders, const json_t *cursor) {
     const enum group_kind kind = group_kind_of_cursor(cursor);
     const char *key = rt_json_text_of(cursor, "subscription");
-    if (!json_is_true(json_object_get(cursor, "holds")) || !view_number(cursor, "backlogSize"))
+    if (!json_is_true(json_object_get(cursor, "holds")) ||
+        !rt_json_integer_of(cursor, "backlogSize"))
         return;
     if (!json_object_get(holders, key))
         json_object_set_new(holders, key,
                             json_pack("{s:s, s:s}", "kind",
                                       kind == GROUP_ANY ? "broker" : group_kinds[kind], "name",
                                       rt_json_text_of(cursor, "name")));
-    view_add(json_object_get(holders, key), "bytes", view_number(cursor, "backlogSize"));
+    view_add(json_object_get(holders, key), "bytes", rt_json_integer_of(cursor, "backlogSize"));
 }
 
 // Returns the subscriptions that keep bytes, the largest first, and then the rules that do.
@@ -43,9 +44,10 @@ static json_t *holders_of(const json_t *topic, json_t *groups) {
     }
     json_t *sorted = view_sorted(holders, "bytes", "name", "kind");
     if (retaining)
-        json_array_append_new(sorted, json_pack("{s:s, s:I, s:I}", "kind", "retention", "limitMs",
-                                                view_number(retaining, "retentionMs"), "limitBytes",
-                                                view_number(retaining, "retentionSize")));
+        json_array_append_new(sorted,
+                              json_pack("{s:s, s:I, s:I}", "kind", "retention", "limitMs",
+                                        rt_json_integer_of(retaining, "retentionMs"), "limitBytes",
+                                        rt_json_integer_of(retaining, "retentionSize")));
     if (keeps_unclaimed) json_array_append_new(sorted, json_pack("{s:s}", "kind", "unread"));
     json_decref(holders);
     return sorted;
@@ -58,9 +60,9 @@ static json_t *row_of(const json_t *topic) {
     double rate = 0;
     const char *part;
     json_object_foreach((json_t *)parts, part, row) {
-        all += view_number(row, "storageSize");
-        on_bookies += view_number(json_object_get(row, "details"), "bookieSize");
-        in_bucket += view_number(json_object_get(row, "details"), "offloadedSize");
+        all += rt_json_integer_of(row, "storageSize");
+        on_bookies += rt_json_integer_of(json_object_get(row, "details"), "bookieSize");
+        in_bucket += rt_json_integer_of(json_object_get(row, "details"), "offloadedSize");
         rate += json_number_value(json_object_get(row, "msgRateIn"));
     }
     json_t *out = json_pack(
@@ -90,11 +92,12 @@ static void duration_print(json_int_t ms, struct rt_buf *out) {
 
 static void holder_print(struct view *view, const json_t *holder, struct rt_buf *out) {
     const char *kind = rt_json_text_of(holder, "kind");
-    const json_int_t ms = view_number(holder, "limitMs"), bytes = view_number(holder, "limitBytes");
+    const json_int_t ms = rt_json_integer_of(holder, "limitMs"),
+                     bytes = rt_json_integer_of(holder, "limitBytes");
     rt_buf_print(out, "%s%s", out->size ? ", " : "", kind);
     if (json_object_get(holder, "name"))
         rt_buf_print(out, " %s (%s)", rt_json_text_of(holder, "name"),
-                     view_size_text(view, view_number(holder, "bytes")));
+                     view_size_text(view, rt_json_integer_of(holder, "bytes")));
     if (ms > 0) duration_print(ms, out);
     if (bytes > 0) rt_buf_print(out, " up to %s", view_size_text(view, bytes));
     if (ms < 0 && bytes < 0) rt_buf_print(out, " for ever");
@@ -130,8 +133,8 @@ static void topics_print(struct view *view, const char *first, const json_t *top
     const json_t *row;
     size_t i = 0;
     json_array_foreach(topics, i, row) {
-        const bool is_plain =
-            json_is_integer(json_object_get(row, "partitions")) && !view_number(row, "partitions");
+        const bool is_plain = json_is_integer(json_object_get(row, "partitions")) &&
+                              !rt_json_integer_of(row, "partitions");
         json_array_append_new(
             rows, VIEW_ROW(json_string(view_topic_short(rt_json_text_of(row, "topic"))),
                            is_plain ? NULL : view_cell(row, "partitions"),
@@ -208,10 +211,10 @@ static void settings_print(const json_t *topic) {
     static const char *const headings[] = {"SETTING", "VALUE", NULL};
     json_t *rows = json_array(), *value;
     const char *name;
-    if (view_number(topic, "ttlSeconds") > 0)
+    if (rt_json_integer_of(topic, "ttlSeconds") > 0)
         json_array_append_new(
-            rows, VIEW_ROW(json_string("ttl"),
-                           json_sprintf("%llds", (long long)view_number(topic, "ttlSeconds"))));
+            rows, VIEW_ROW(json_string("ttl"), json_sprintf("%llds", (long long)rt_json_integer_of(
+                                                                         topic, "ttlSeconds"))));
     json_object_foreach(json_object_get(topic, "properties"), name, value) {
         if (strncmp(name, "geminga.", strlen("geminga.")) != 0)
             json_array_append_new(rows, VIEW_ROW(json_string(name), json_incref(value)));

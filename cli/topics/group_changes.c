@@ -120,9 +120,9 @@ static json_t *cursors_reset(struct view *view, const json_t *group, const struc
         const char *part = rt_json_text_of(cursor, "partition");
         json_t *after = skips_all ? json_integer(0) : bytes_since(view, part, time_ms);
         if (!after) break;
-        json_array_append_new(rows,
-                              json_pack("{s:s, s:I, s:o}", "topic", part, "bytes",
-                                        view_number(cursor, "backlogSize"), "newBytes", after));
+        json_array_append_new(rows, json_pack("{s:s, s:I, s:o}", "topic", part, "bytes",
+                                              rt_json_integer_of(cursor, "backlogSize"), "newBytes",
+                                              after));
     }
     const char *last =
         skips_all ? "/skip_all" : rt_arena_print(&view->arena, "/resetcursor/%s", time_ms);
@@ -143,9 +143,9 @@ static void reset_print(struct view *view, const json_t *partitions, bool has_of
     size_t i = 0, uncounted = 0;
     json_array_foreach(partitions, i, row) {
         json_t *topic = json_string(view_topic_short(rt_json_text_of(row, "topic")));
-        json_int_t forward = view_number(row, "bytes") - view_number(row, "newBytes");
+        json_int_t forward = rt_json_integer_of(row, "bytes") - rt_json_integer_of(row, "newBytes");
         if (json_object_get(row, "offset"))
-            forward = view_number(row, "newOffset") - view_number(row, "offset");
+            forward = rt_json_integer_of(row, "newOffset") - rt_json_integer_of(row, "offset");
         else
             uncounted += has_offsets;
         moved[forward > 0] += forward > 0 ? forward : -forward;
@@ -220,7 +220,7 @@ static const char *deletion_obstacle(const struct view *view, const json_t *grou
     if (is_active) return "it has consumers; --force disconnects them";
     if (kind == GROUP_QUEUE && !json_object_get(group, "lag"))
         return "it is a stream; --force discards its messages";
-    return view_number(group, "lag") ? "it has a backlog; --force discards that" : NULL;
+    return rt_json_integer_of(group, "lag") ? "it has a backlog; --force discards that" : NULL;
 }
 
 static bool group_delete(struct view *view, const json_t *group) {

@@ -170,11 +170,12 @@ static void topic_groups_add(struct view *view, json_t *groups, const json_t *to
 // A sum of different units is an estimate. An empty backlog is exact in each of them.
 static void lag_add(json_t *group, const json_t *cursor) {
     const char *unit = rt_json_text_of(cursor, "lagUnit");
-    if (!view_number(group, "lag"))
+    if (!rt_json_integer_of(group, "lag"))
         json_object_set_new(group, "lagUnit", json_string(unit));
-    else if (view_number(cursor, "lag") && strcmp(unit, rt_json_text_of(group, "lagUnit")) != 0)
+    else if (rt_json_integer_of(cursor, "lag") &&
+             strcmp(unit, rt_json_text_of(group, "lagUnit")) != 0)
         json_object_set_new(group, "lagUnit", json_string("estimatedMessages"));
-    view_add(group, "lag", view_number(cursor, "lag"));
+    view_add(group, "lag", rt_json_integer_of(cursor, "lag"));
 }
 
 // `doubts` has the topics that lack statistics, and their namespaces.
@@ -194,7 +195,7 @@ static void group_sum_up(json_t *group, const json_t *doubts) {
         is_doubtful |= json_object_get(doubts, rt_json_text_of(cursor, "topic")) != NULL;
     }
     // The coordinator knows that a group has no members before its mirrors do.
-    if (strcmp(rt_json_text_of(group, "state"), "idle") == 0 && view_number(group, "lag") &&
+    if (strcmp(rt_json_text_of(group, "state"), "idle") == 0 && rt_json_integer_of(group, "lag") &&
         !json_object_get(group, "blocked"))
         json_object_set_new(group, "blocked", json_string("noConsumers"));
     if (is_doubtful) json_object_set_new(group, "lag", json_null());
@@ -294,7 +295,7 @@ static json_t *topics_cell(const json_t *group) {
 
 json_t *group_lag_cell(const json_t *row) {
     const char *unit = rt_json_text_of(row, "lagUnit");
-    const long long lag = view_number(row, "lag");
+    const long long lag = rt_json_integer_of(row, "lag");
     if (lag && strcmp(unit, "entries") == 0)
         return json_sprintf("%lld %s", lag, lag == 1 ? "entry" : "entries");
     if (lag && strcmp(unit, "estimatedMessages") == 0) return json_sprintf("about %lld", lag);

@@ -140,7 +140,8 @@ static const char *page_merge(struct view *view, struct survey *survey, const js
         else if (json_object_get(survey->spaces, view_topic_space(view, full)))
             partition_set(survey, full, row);
     }
-    return view_number(page, "matchedCount") > (json_int_t)json_array_size(rows) ? full : NULL;
+    return rt_json_integer_of(page, "matchedCount") > (json_int_t)json_array_size(rows) ? full
+                                                                                        : NULL;
 }
 
 // Asks all brokers at once, page by page. Adds a text to `failures` for each one that fails.

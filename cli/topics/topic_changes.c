@@ -105,10 +105,10 @@ static bool retention_set(struct view *view, const struct request *request) {
     json_t *policy =
         json_pack("{s:I, s:I}", "retentionTimeInMinutes",
                   limit_choose(request->retention_s, MINUTE_S, request->retention_bytes,
-                               view_number(now, "retentionTimeInMinutes")),
+                               rt_json_integer_of(now, "retentionTimeInMinutes")),
                   "retentionSizeInMB",
                   limit_choose(request->retention_bytes, MIB, request->retention_s,
-                               view_number(now, "retentionSizeInMB")));
+                               rt_json_integer_of(now, "retentionSizeInMB")));
     json_decref(now);
     return view_change(view, "POST", path_of(view, request, "retention"), policy);
 }
@@ -154,7 +154,7 @@ static json_int_t partitions_fetch(struct view *view, const char *full) {
     json_t *answer =
         view_ask(view, "GET",
                  rt_arena_print(&view->arena, "%s/partitions", view_topic_path(view, whole)), NULL);
-    const json_int_t count = answer ? view_number(answer, "partitions") : -1;
+    const json_int_t count = answer ? rt_json_integer_of(answer, "partitions") : -1;
     json_decref(answer);
     if (whole == full || count <= 0) return count;
     pulsar_complain(view->session.command, "'%s' is a partition; name its topic, '%s'",

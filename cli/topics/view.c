@@ -194,7 +194,7 @@ bool view_change(struct view *view, const char *method, const char *path, json_t
 
 void view_add(json_t *object, const char *key, json_int_t number) {
     if (!json_is_null(json_object_get(object, key)))
-        json_object_set_new(object, key, json_integer(view_number(object, key) + number));
+        json_object_set_new(object, key, json_integer(rt_json_integer_of(object, key) + number));
 }
 
 const char *view_size_text(struct view *view, json_int_t bytes) {
@@ -213,7 +213,7 @@ json_t *view_cell(const json_t *object, const char *key) {
 
 json_t *view_size_cell(struct view *view, const json_t *object, const char *key) {
     if (!json_is_integer(json_object_get(object, key))) return view_cell(object, key);
-    return json_string(view_size_text(view, view_number(object, key)));
+    return json_string(view_size_text(view, rt_json_integer_of(object, key)));
 }
 
 static const char *const cell_keys[VIEW_COLUMNS_MAX] = {"0", "1", "2", "3", "4", "5", "6"};

@@ -5,6 +5,7 @@
 #include "cli/admin/admin_session.h"
 #include "runtime/arena.h"
 #include "runtime/config/option_rows.h"
+#include "runtime/json/members.h"
 #include "runtime/text/pattern.h"
 
 // A command has only the flags of its option table. Other texts are NULL. Each table ends with
@@ -76,9 +77,6 @@ bool view_change(struct view *view, const char *method, const char *path, json_t
 
 // OUTPUT. A value is a number, null if it is unknown, or absent if there is none.
 
-static inline json_int_t view_number(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
 // Adds to a statistic. A sum that is unknown stays so.
 void view_add(json_t *object, const char *key, json_int_t number);
 const char *view_size_text(struct view *view, json_int_t bytes);

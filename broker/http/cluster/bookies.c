@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/http/call/call.h"
+#include "runtime/json/members.h"
 
 // BOOKIES. A bookie has a cookie in the metadata since its first start.
 
@@ -79,9 +80,7 @@ static bool rack_set(struct admin_call *call, json_t *racks) {
     json_object_foreach(racks, group, bookies)
         json_object_del(bookies, admin_param(call, "bookie"));
     if (!wanted || !*wanted) wanted = "default";
-    if (!json_is_object(json_object_get(racks, wanted)))
-        json_object_set_new(racks, wanted, json_object());
-    json_object_set(json_object_get(racks, wanted), admin_param(call, "bookie"), call->body);
+    json_object_set(rt_json_object_ensure(racks, wanted), admin_param(call, "bookie"), call->body);
     return true;
 }
 

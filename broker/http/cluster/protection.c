@@ -8,6 +8,7 @@
 #include "broker/features/upkeep/upkeep.h"
 #include "broker/http/call/fields.h"
 #include "runtime/config/config_shown.h"
+#include "runtime/json/members.h"
 #include "runtime/machine.h"
 
 // Settings that all brokers should share. If they differ, whether messages are kept, copied or
@@ -71,11 +72,6 @@ void admin_protection_describe(struct admin_call *call, json_t *view) {
 
 // TOPICS
 
-static json_t *member_ensure(json_t *object, const char *key) {
-    if (!json_object_get(object, key)) json_object_set_new(object, key, json_object());
-    return json_object_get(object, key);
-}
-
 // Counts the topic, and keeps as the example the one whose condition has lasted longest.
 static void topic_count(json_t *sum, const struct broker_topic *topic, const char *reason,
                         uint64_t seconds) {
@@ -88,7 +84,7 @@ static void topic_count(json_t *sum, const struct broker_topic *topic, const cha
 }
 
 void admin_view_count_topic(json_t *view, const char *member, const struct broker_topic *topic) {
-    topic_count(member_ensure(view, member), topic, NULL, 0);
+    topic_count(rt_json_object_ensure(view, member), topic, NULL, 0);
 }
 
 static void replicator_check(json_t *view, const struct broker_subscription *cursor) {
@@ -96,19 +92,20 @@ static void replicator_check(json_t *view, const struct broker_subscription *cur
     struct broker_replication_view state;
     if (!cluster || !broker_replication_view(cursor, &state)) return;
     if (state.held_up_ns)
-        topic_count(member_ensure(member_ensure(view, "heldUpReplication"), cluster), cursor->topic,
-                    state.trouble, state.held_up_ns / RT_NS_PER_S);
+        topic_count(
+            rt_json_object_ensure(rt_json_object_ensure(view, "heldUpReplication"), cluster),
+            cursor->topic, state.trouble, state.held_up_ns / RT_NS_PER_S);
     else if (state.delay_s)
-        topic_count(member_ensure(member_ensure(view, "lateReplication"), cluster), cursor->topic,
-                    NULL, state.delay_s);
+        topic_count(rt_json_object_ensure(rt_json_object_ensure(view, "lateReplication"), cluster),
+                    cursor->topic, NULL, state.delay_s);
 }
 
 void admin_protection_add_topic(json_t *view, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
     const char *limit = broker_backlog_limit_reached(topic);
     const char *failure = broker_offload_failure(topic);
-    if (limit) topic_count(member_ensure(view, "refusingTopics"), topic, limit, 0);
-    if (failure) topic_count(member_ensure(view, "failingOffloads"), topic, failure, 0);
+    if (limit) topic_count(rt_json_object_ensure(view, "refusingTopics"), topic, limit, 0);
+    if (failure) topic_count(rt_json_object_ensure(view, "failingOffloads"), topic, failure, 0);
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next)
         replicator_check(view, at);
 }

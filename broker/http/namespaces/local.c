@@ -3,6 +3,7 @@
 
 #include "broker/catalog/policies/values.h"
 #include "broker/http/call/call.h"
+#include "runtime/json/members.h"
 
 static const char affinity[] = "bookieAffinityGroup",
                   anti_affinity[] = "namespaceAntiAffinityGroup";
@@ -77,11 +78,7 @@ static void migration_local(struct admin_call *call, rt_err err) {
 
 // Clusters may share this record, and only one of them migrates.
 static bool migration_change(struct admin_call *call, json_t *record) {
-    json_t *clusters = json_object_get(record, "migratedFrom");
-    if (!json_is_object(clusters)) {
-        clusters = json_object();
-        json_object_set_new(record, "migratedFrom", clusters);
-    }
+    json_t *clusters = rt_json_object_ensure(record, "migratedFrom");
     json_object_set_new(clusters, call->site->cluster, json_boolean(json_is_true(call->body)));
     return true;
 }

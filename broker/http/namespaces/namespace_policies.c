@@ -7,6 +7,7 @@
 #include "broker/http/namespaces/policy_check.h"
 #include "broker/features/queues/shared/mover_targets.h"
 #include "broker/features/queues/shared/queue_settings.h"
+#include "runtime/json/members.h"
 
 enum { POST = BROKER_POLICY_POST, PUT = BROKER_POLICY_PUT, DELETE = BROKER_POLICY_DELETE };
 
@@ -81,11 +82,7 @@ static bool policy_change(struct admin_call *call, json_t *record) {
         return false;
     }
     if (policy->is_by_cluster) {
-        json_t *clusters = json_object_get(record, policy->namespace.member);
-        if (!json_is_object(clusters)) {
-            clusters = json_object();
-            json_object_set_new(record, policy->namespace.member, clusters);
-        }
+        json_t *clusters = rt_json_object_ensure(record, policy->namespace.member);
         if (call->body) json_object_set(clusters, call->site->cluster, value);
         if (!call->body) json_object_del(clusters, call->site->cluster);
         json_decref(value);
@@ -135,11 +132,7 @@ static void delete_policy(struct admin_call *call) {
 // BACKLOG QUOTAS. There is one for size and one for age.
 
 static bool quota_change(struct admin_call *call, json_t *record) {
-    json_t *quotas = json_object_get(record, "backlog_quota_map");
-    if (!json_is_object(quotas)) {
-        quotas = json_object();
-        json_object_set_new(record, "backlog_quota_map", quotas);
-    }
+    json_t *quotas = rt_json_object_ensure(record, "backlog_quota_map");
     if (call->body)
         json_object_set(quotas, admin_quota_kind(call), call->body);
     else
@@ -167,14 +160,6 @@ static void set_quota(struct admin_call *call) {
 
 // SINGLE PROPERTIES. Key and value are in the path.
 
-static json_t *properties_of(json_t *record) {
-    json_t *pairs = json_object_get(record, "properties");
-    if (json_is_object(pairs)) return pairs;
-    pairs = json_object();
-    json_object_set_new(record, "properties", pairs);
-    return pairs;
-}
-
 static const char *key_of(struct admin_call *call) {
     return rt_arena_text(call->arena, admin_param_text(call, "key"));
 }
@@ -182,7 +167,7 @@ static const char *key_of(struct admin_call *call) {
 static bool property_set(struct admin_call *call, json_t *record) {
     const struct broker_sharing former = broker_sharing_of(record);
     struct rt_bytes value = admin_param_text(call, "value");
-    json_object_set_new(properties_of(record), key_of(call),
+    json_object_set_new(rt_json_object_ensure(record, "properties"), key_of(call),
                         json_stringn((const char *)value.data, value.size));
     sharing_compare(call, record, former);
     return true;
@@ -203,7 +188,8 @@ static void on_property_read(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
-    const char *value = json_string_value(json_object_get(properties_of(record), key_of(call)));
+    const char *value = json_string_value(
+        json_object_get(rt_json_object_ensure(record, "properties"), key_of(call)));
     const char *text = value ? rt_arena_text(call->arena, rt_bytes_of(value)) : NULL;
     json_decref(record);
     if (text)
@@ -218,7 +204,7 @@ static void get_property(struct admin_call *call) {
 
 static bool property_delete(struct admin_call *call, json_t *record) {
     const struct broker_sharing former = broker_sharing_of(record);
-    json_t *pairs = properties_of(record);
+    json_t *pairs = rt_json_object_ensure(record, "properties");
     json_t *old = json_object_get(pairs, key_of(call));
     json_decref(call->body);
     call->body = old ? json_incref(old) : NULL;

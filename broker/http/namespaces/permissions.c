@@ -5,22 +5,15 @@
 #include "broker/auth/admission.h"
 #include "broker/catalog/policies/values.h"
 #include "broker/http/call/call.h"
-
-// Returns a member that is an object, and creates it if it is missing.
-static json_t *inner(json_t *outer, const char *name) {
-    json_t *value = json_object_get(outer, name);
-    if (json_is_object(value)) return value;
-    value = json_object();
-    json_object_set_new(outer, name, value);
-    return value;
-}
+#include "runtime/json/members.h"
 
 static json_t *grants(json_t *record) {
-    return inner(inner(record, "auth_policies"), "namespace_auth");
+    return rt_json_object_ensure(rt_json_object_ensure(record, "auth_policies"), "namespace_auth");
 }
 
 static json_t *subscription_grants(json_t *record) {
-    return inner(inner(record, "auth_policies"), "subscription_auth_roles");
+    return rt_json_object_ensure(rt_json_object_ensure(record, "auth_policies"),
+                                 "subscription_auth_roles");
 }
 
 static bool list_take(struct admin_call *call, const struct broker_value_shape *shape) {
@@ -129,7 +122,8 @@ static const char *topic_of(struct admin_call *call) {
 }
 
 static json_t *topics_of(json_t *record) {
-    return inner(inner(record, "auth_policies"), "destination_auth");
+    return rt_json_object_ensure(rt_json_object_ensure(record, "auth_policies"),
+                                 "destination_auth");
 }
 
 static bool topic_begin(struct admin_call *call) {
@@ -175,8 +169,8 @@ static void get_topic(struct admin_call *call) {
 }
 
 static bool topic_grant(struct admin_call *call, json_t *record) {
-    json_object_set(inner(topics_of(record), topic_of(call)), admin_param(call, "role"),
-                    call->body);
+    json_object_set(rt_json_object_ensure(topics_of(record), topic_of(call)),
+                    admin_param(call, "role"), call->body);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/names/kafka.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/topic.h"
+#include "runtime/json/members.h"
 
 enum { REASONS_MAX = 1000 };  // of all partitions
 
@@ -149,28 +150,19 @@ static json_t *reasons_of(const struct broker_subscription *subscription) {
 
 // THE CONSUMERS OF AN AMQP QUEUE. The answer is a queue of RabbitMQ's management API.
 
-static uint64_t count_of(const json_t *object, const char *key) {
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
-static const char *text_of(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
 static void worker_reason_add(json_t *reasons, const json_t *consumer) {
     const json_t *channel = json_object_get(consumer, "channel_details");
-    uint64_t unacked = count_of(consumer, "messages_unacknowledged");
-    uint64_t prefetch = count_of(consumer, "prefetch_count");
+    uint64_t unacked = rt_json_count_of(consumer, "messages_unacknowledged");
+    uint64_t prefetch = rt_json_count_of(consumer, "prefetch_count");
     bool is_full = prefetch && unacked >= prefetch;
     struct rt_buf text = {0};
     rt_buf_print(&text,
                  "Consumer '%s' at %s:%" PRIu64 " has not acknowledged %" PRIu64
                  " message%s%s; it has settled none for %" PRIu64 " s",
-                 text_of(consumer, "consumer_tag"), text_of(channel, "peer_host"),
-                 count_of(channel, "peer_port"), unacked, plural(unacked),
+                 rt_json_text_of(consumer, "consumer_tag"), rt_json_text_of(channel, "peer_host"),
+                 rt_json_count_of(channel, "peer_port"), unacked, plural(unacked),
                  is_full ? ", which is its prefetch" : "",
-                 count_of(consumer, "unacknowledged_seconds"));
+                 rt_json_count_of(consumer, "unacknowledged_seconds"));
     json_t *reason = reason_add(
         reasons, is_full ? BROKER_BLOCK_CONSUMER_UNACKED : BROKER_BLOCK_NOT_ACKED, &text, unacked);
     json_object_set(reason, "consumerName", json_object_get(consumer, "consumer_tag"));
@@ -183,9 +175,9 @@ static void workers_add(json_t *reasons, json_t *consumers) {
         const json_t *worst = NULL, *consumer;
         size_t i = 0, worst_at = 0;
         json_array_foreach(rest, i, consumer) {
-            if (!count_of(consumer, "messages_unacknowledged") ||
-                (worst && count_of(consumer, "unacknowledged_seconds") <=
-                              count_of(worst, "unacknowledged_seconds")))
+            if (!rt_json_count_of(consumer, "messages_unacknowledged") ||
+                (worst && rt_json_count_of(consumer, "unacknowledged_seconds") <=
+                              rt_json_count_of(worst, "unacknowledged_seconds")))
                 continue;
             worst = consumer;
             worst_at = i;
@@ -199,8 +191,8 @@ static void workers_add(json_t *reasons, json_t *consumers) {
 
 static void queue_explain(struct why_blocked_call *self, const json_t *queue) {
     json_t *reasons = self->topic.call.result;
-    uint64_t ready = count_of(queue, "messages_ready");
-    uint64_t unacked = count_of(queue, "messages_unacknowledged");
+    uint64_t ready = rt_json_count_of(queue, "messages_ready");
+    uint64_t unacked = rt_json_count_of(queue, "messages_unacknowledged");
     struct rt_buf text = {0};
     if (!ready && !unacked) return;
     for (size_t i = json_array_size(reasons); i--;) {
@@ -209,7 +201,7 @@ static void queue_explain(struct why_blocked_call *self, const json_t *queue) {
             reason_is(reason, BROKER_BLOCK_NOT_ACKED))
             json_array_remove(reasons, i);
     }
-    if (ready && !count_of(queue, "consumers")) {
+    if (ready && !rt_json_count_of(queue, "consumers")) {
         rt_buf_print(&text, "AMQP queue '%s' has no consumer for %" PRIu64 " message%s", self->name,
                      ready, plural(ready));
         (void)reason_add(reasons, BROKER_BLOCK_NO_CONSUMERS, &text, ready);
@@ -236,12 +228,12 @@ static void member_add(json_t *reason, const json_t *group, const json_t *assign
     const json_t *member, *id = json_object_get(assigned, "memberId");
     struct rt_buf text = {0};
     size_t i = 0;
-    rt_buf_print(&text, "%s. ", text_of(reason, "text"));
+    rt_buf_print(&text, "%s. ", rt_json_text_of(reason, "text"));
     if (!id) rt_buf_print(&text, "No member has the partition");
     json_array_foreach(json_object_get(group, "members"), i, member) {
         if (!json_equal(json_object_get(member, "memberId"), id)) continue;
-        rt_buf_print(&text, "Member '%s' at %s has the partition", text_of(member, "clientId"),
-                     text_of(member, "host"));
+        rt_buf_print(&text, "Member '%s' at %s has the partition",
+                     rt_json_text_of(member, "clientId"), rt_json_text_of(member, "host"));
         json_object_set(reason, "consumerName", json_object_get(member, "clientId"));
     }
     field_text(reason, "text", rt_buf_bytes(&text));
@@ -256,14 +248,16 @@ static void group_explain(struct why_blocked_call *self, const json_t *group) {
     json_t *row, *reason;
     size_t i = 0, j = 0;
     json_array_foreach(json_object_get(group, "partitions"), i, row) {
-        if (!rt_bytes_equal(rt_bytes_of(text_of(row, "topic")), known_as)) continue;
+        if (!rt_bytes_equal(rt_bytes_of(rt_json_text_of(row, "topic")), known_as)) continue;
         json_array_foreach(self->topic.call.result, j, reason) {
-            uint64_t partition = self->topic.partitions ? count_of(reason, "partition") : named;
-            if (partition != count_of(row, "partition") || !reason_is(reason, BROKER_BLOCK_MIRROR))
+            uint64_t partition =
+                self->topic.partitions ? rt_json_count_of(reason, "partition") : named;
+            if (partition != rt_json_count_of(row, "partition") ||
+                !reason_is(reason, BROKER_BLOCK_MIRROR))
                 continue;
             // Drops the reason if the group has no lag: its mirror may not show the last commit
             // yet.
-            if (json_is_integer(json_object_get(row, "lag")) && !count_of(row, "lag"))
+            if (json_is_integer(json_object_get(row, "lag")) && !rt_json_count_of(row, "lag"))
                 json_array_remove(self->topic.call.result, j--);
             else
                 member_add(reason, group, row);
@@ -342,7 +336,8 @@ static void reasons_merge(struct topic_call *topic, json_t *reasons) {
             field_int(reason, "partition", topic->at);
         if (count < REASONS_MAX) json_array_append(topic->call.result, reason);
         if (self->listener || !reason_is(reason, BROKER_BLOCK_MIRROR)) continue;
-        self->name = rt_arena_text(topic->call.arena, rt_bytes_of(text_of(reason, "group")));
+        self->name =
+            rt_arena_text(topic->call.arena, rt_bytes_of(rt_json_text_of(reason, "group")));
         self->listener = &kafka;
     }
 }
