@@ -4,7 +4,7 @@ gem_library(gem_broker_admin
         admin.c
         call/access.c call/audit.c call/bundle_calls.c call/bundle_list.c call/call.c call/call_limits.c
         call/fields.c call/forward.c call/http_server.c call/old_paths.c call/operations.c
-        call/peer_urls.c call/redirect.c call/relay.c call/topic_room.c
+        call/peer_urls.c call/records.c call/redirect.c call/relay.c call/topic_room.c
         cluster/backups.c cluster/bookie_status.c cluster/bookies.c cluster/brokers.c cluster/clusters.c cluster/health.c
         cluster/heartbeat.c cluster/isolation.c cluster/load_reports.c cluster/metadata_servers.c
         cluster/damage.c cluster/damage_watch.c cluster/reachability.c

@@ -68,14 +68,9 @@ static const char *policy_of(struct admin_call *call) {
     return *name == ':' ? "ALL" : name;
 }
 
-static const char *namespace_of(struct admin_call *call) {
-    return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                          admin_param(call, "namespace"));
-}
-
 static const char *topic_of(struct admin_call *call) {
     struct broker_name name;
-    if (!admin_topic_parse(call, &name)) return namespace_of(call);
+    if (!admin_topic_parse(call, &name)) return admin_namespace(call);
     return rt_arena_text(call->arena, name.full);
 }
 
@@ -98,12 +93,12 @@ void admin_deny(struct admin_call *call, enum admin_need need) {
         return admin_refuse(call, 403,
                             "Unauthorized to validateNamespaceOperation for operation [%s] on "
                             "namespace [%s]",
-                            operation->name, namespace_of(call));
+                            operation->name, admin_namespace(call));
     case ADMIN_ABOUT_NAMESPACE_POLICY:
         return admin_refuse(call, 403,
                             "Unauthorized to validateNamespacePolicyOperation for operation [%s] "
                             "on namespace [%s] on policy [%s]",
-                            does, namespace_of(call), policy_of(call));
+                            does, admin_namespace(call), policy_of(call));
     case ADMIN_ABOUT_PACKAGES:
         return admin_refuse(call, 401,
                             "Role %s has not the 'package' permission to do the packages "

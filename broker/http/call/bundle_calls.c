@@ -24,8 +24,7 @@ static void elsewhere(struct admin_call *call) {
 
 static void ask_fill(struct admin_call *call) {
     struct admin_bundle_calls *shares = call->shares;
-    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                       admin_param(call, "namespace"));
+    const char *space = admin_namespace(call);
     shares->search = (struct admin_search){.ask = {.space = rt_bytes_of(space), .only_looks = true},
                                            .here = next};
 }

@@ -40,9 +40,7 @@ void admin_bundles_read_of(struct admin_call *call, struct rt_bytes space, admin
 }
 
 void admin_bundles_read(struct admin_call *call, admin_step *next) {
-    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                       admin_param(call, "namespace"));
-    admin_bundles_read_of(call, rt_bytes_of(space), next);
+    admin_bundles_read_of(call, rt_bytes_of(admin_namespace(call)), next);
 }
 
 // Whether the namespace has a bundle with exactly this range.

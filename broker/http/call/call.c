@@ -1,6 +1,7 @@
 #include "broker/http/call/call.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "broker/service/identity/role_account.h"
 #include "broker/types/admin_reply.h"
 #include "broker/types/topic_loop.h"
+#include "proto/decimal.h"
 #include "runtime/http/http_route.h"
 
 // READING THE REQUEST
@@ -33,6 +35,11 @@ const char *admin_param(struct admin_call *call, const char *name) {
     return rt_arena_print(call->arena, "%s/%s", admin_param(call, "cluster"), value);
 }
 
+const char *admin_namespace(struct admin_call *call) {
+    return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
+                          admin_param(call, "namespace"));
+}
+
 const char *admin_query(struct admin_call *call, const char *name) {
     return rt_http_query_value(rt_http_query_text(call->http), name, call->arena);
 }
@@ -49,6 +56,19 @@ bool admin_is_number(struct admin_call *call, const char *name) {
     const char *digits = text + (*text == '-');
     if (*digits && !digits[strspn(digits, "0123456789")]) return true;
     admin_refuse(call, 400, "Give a whole number as `%s`", name);
+    return false;
+}
+
+bool admin_query_number(struct admin_call *call, const char *name, uint64_t min, uint64_t max,
+                        uint64_t *number) {
+    const char *text = admin_query(call, name);
+    int64_t given;
+    if (!text) return true;
+    if (*text != '-' && proto_decimal_read(rt_bytes_of(text), &given)) {
+        *number = (uint64_t)given;
+        if (*number >= min && *number <= max) return true;
+    }
+    admin_refuse(call, 400, "%s must be a number from %" PRIu64 " to %" PRIu64, name, min, max);
     return false;
 }
 
@@ -153,8 +173,15 @@ bool admin_path_set(struct admin_call *call, const char *format, ...) {
 }
 
 bool admin_namespace_path_set(struct admin_call *call) {
-    return admin_path_set(call, "/admin/policies/%s/%s", admin_param(call, "tenant"),
-                          admin_param(call, "namespace"));
+    return admin_path_set(call, "/admin/policies/%s", admin_namespace(call));
+}
+
+bool admin_tenant_path_set(struct admin_call *call) {
+    return admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant"));
+}
+
+bool admin_cluster_path_set(struct admin_call *call) {
+    return admin_path_set(call, "/admin/clusters/%s", admin_param(call, "cluster"));
 }
 
 static void on_step(struct broker_steps *steps, rt_err err) {
@@ -191,24 +218,12 @@ void admin_permit_ask(struct admin_call *call, const struct broker_permit *permi
     broker_steps_permit(step_begin(call, next), permit, on_step);
 }
 
-json_t *admin_names(struct admin_call *call) {
-    return broker_steps_names(&call->steps);
-}
-
 void admin_create(struct admin_call *call, const json_t *value, admin_step *next) {
     broker_steps_create_json(step_begin(call, next), value, on_step);
 }
 
 void admin_delete(struct admin_call *call, admin_step *next) {
     broker_steps_delete(step_begin(call, next), on_step);
-}
-
-rt_err admin_namespace_err(struct admin_call *call, rt_err err) {
-    return broker_steps_namespace_err(&call->steps, admin_param(call, "namespace"), err);
-}
-
-json_t *admin_record(struct admin_call *call) {
-    return broker_steps_record(&call->steps);
 }
 
 // UPDATES
@@ -344,6 +359,7 @@ void admin_branch_end(struct admin_call *branch) {
     rt_list_remove(&branch->link);
     json_decref(branch->result);
     json_decref(branch->put);
+    json_decref(branch->record);
 }
 
 // ANSWERING
@@ -406,6 +422,7 @@ struct rt_http_request *admin_take_request(struct admin_call *call) {
     json_decref(call->body);
     json_decref(call->result);
     json_decref(call->put);
+    json_decref(call->record);
     json_decref(call->tenant_record);
     json_decref(call->space_record);
     admin_call_ended(call->admin);
@@ -458,6 +475,5 @@ static void on_tenant_read(struct admin_call *call, rt_err err) {
 
 void admin_finish_namespace(struct admin_call *call, rt_err err) {
     if (err != RT_ENOTFOUND) return admin_finish(call, err);
-    if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
-        admin_read(call, on_tenant_read);
+    if (admin_tenant_path_set(call)) admin_read(call, on_tenant_read);
 }

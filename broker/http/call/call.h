@@ -96,11 +96,13 @@ struct admin_call {
     bool is_on_other_loop, is_identified;
     admin_step *next, *updated;
     admin_change *change;
-    json_t *put;
+    json_t *put, *record;
     const char *bundles_of;  // tenant/namespace
     const char *spaces_of;   // tenant, while its namespaces are listed
     char **clusters;         // tenant's children that are clusters
     size_t cluster_count, space_at;
+    char **tenants;  // NULL follows the last; those that admin_list_all_spaces has not listed yet
+    admin_handler *listed_all;
     char *const *deletes;
     size_t deletes_left;
     bool has_local;
@@ -115,6 +117,7 @@ bool admin_path_is_old(const struct admin_call *call);
 // READING THE REQUEST. Texts live in the call's arena.
 // The parameter must be in the route's pattern. On old paths `namespace` is "cluster/namespace".
 const char *admin_param(struct admin_call *call, const char *name);
+const char *admin_namespace(struct admin_call *call);  // :tenant/:namespace
 // Decodes a parameter as Java's URLEncoder encodes it, with '+' for a space. For topics,
 // subscriptions and free text.
 struct rt_bytes admin_param_text(struct admin_call *call, const char *name);
@@ -128,6 +131,10 @@ bool admin_query_is_true(struct admin_call *call, const char *name, bool fallbac
 // Whether this parameter of the path or the query is a whole number, empty or absent. Returns false
 // after refusing the call with 400.
 bool admin_is_number(struct admin_call *call, const char *name);
+// Reads a parameter of the query into `number`, which is unchanged if the parameter is absent.
+// Returns false after refusing the call with 400.
+bool admin_query_number(struct admin_call *call, const char *name, uint64_t min, uint64_t max,
+                        uint64_t *number);
 // Parses the body; call->body is NULL if it is empty or null. Returns false after refusing the call
 // with 400.
 bool admin_body_parse(struct admin_call *call);
@@ -152,11 +159,12 @@ json_t *admin_broker_ids(struct admin_call *call);
 // call has returned.
 void admin_steps_init(struct admin_call *call);  // when the call begins
 // Sets call->steps.path. Returns false after refusing the call with 412, if a part of the path is
-// invalid
-// ("..", "").
+// invalid ("..", "").
 bool admin_path_set(struct admin_call *call, const char *format, ...) RT_PRINTF(2, 3);
 // Like admin_path_set, for the record of the namespace that the call names, which has its policies.
 bool admin_namespace_path_set(struct admin_call *call);
+bool admin_tenant_path_set(struct admin_call *call);   // for the record of :tenant
+bool admin_cluster_path_set(struct admin_call *call);  // for the record of :cluster
 void admin_read(struct admin_call *call, admin_step *next);
 void admin_list(struct admin_call *call, admin_step *next);
 // Asks whether the client has a permission in a namespace; with `space` "", in a tenant. `next`
@@ -167,9 +175,17 @@ void admin_permit_ask(struct admin_call *call, const struct broker_permit *permi
                       admin_step *next);  // the same for any role
 // Returns the listed names, decoded and sorted.
 json_t *admin_names(struct admin_call *call);
+// Returns the listed names as they are stored, followed by NULL, in the call's arena.
+char **admin_stored_names(struct admin_call *call);
+bool admin_has_name(const struct admin_call *call, const char *name);  // among the stored names
+// Last step after admin_list: answers with admin_names, which are none if the record is missing.
+void admin_reply_names(struct admin_call *call, rt_err err);
 // Lists all namespaces of a tenant into call->spaces: "namespace" or "cluster/namespace". Borrows
 // `tenant`.
 void admin_list_spaces(struct admin_call *call, const char *tenant, admin_step *next);
+// Lists the namespaces of all tenants into call->result, an array of "tenant/namespace". Refuses
+// the call after an error.
+void admin_list_all_spaces(struct admin_call *call, admin_handler *next);
 void admin_create(struct admin_call *call, const json_t *value, admin_step *next);
 // Creates or replaces the record; takes ownership of `value`.
 void admin_put(struct admin_call *call, json_t *value, admin_step *next);
@@ -193,6 +209,12 @@ rt_err admin_namespace_err(struct admin_call *call, rt_err err);
 // Returns the record that was read, to be released by the caller. If it is not a JSON object,
 // refuses the call with 500 and returns NULL.
 json_t *admin_record(struct admin_call *call);
+// These take the result of admin_read, and return the record, which the call owns until it gets the
+// next one. They return NULL after refusing the call. They differ for a missing record: the reason
+// `not_found`; the reason of admin_finish_namespace; an empty object.
+json_t *admin_found_record(struct admin_call *call, rt_err err, const char *not_found);
+json_t *admin_namespace_record(struct admin_call *call, rt_err err);
+json_t *admin_record_or_empty(struct admin_call *call, rt_err err);
 
 // OTHER LOOPS. Topics live on several loops (broker/types/topic_loop.h). A call begins and ends on
 // the first loop, and only there it may use the functions above. In between it can visit other

@@ -18,13 +18,12 @@ static struct backup_call *backup_call_of(struct admin_call *call) {
 
 static void on_status(struct admin_call *call, rt_err err) {
     json_t *running = NULL;
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *status = err ? json_object() : admin_record(call);
+    json_t *status = admin_record_or_empty(call, err);
     if (!status) return;
     if (!rt_json_parse(backup_call_of(call)->running, &running, NULL) && running)
         json_object_set_new(status, "running", running);
     json_object_set_new(status, "url", rt_json_text(rt_bytes_of(call->site->config->backup.url)));
-    admin_reply_json(call, status);
+    admin_reply_json(call, json_incref(status));
 }
 
 static void on_pin(struct admin_call *call, rt_err err) {

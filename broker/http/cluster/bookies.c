@@ -26,9 +26,8 @@ static void get_bookies(struct admin_call *call) {
 // RACKS: {"<group>":{"<bookie>":{"rack":"/r1","hostname":"..."}}}
 
 static void racks_read(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *racks = err ? json_object() : admin_record(call);
-    if (racks) admin_reply_json(call, racks);
+    json_t *racks = admin_record_or_empty(call, err);
+    if (racks) admin_reply_json(call, json_incref(racks));
 }
 
 static void get_racks(struct admin_call *call) {
@@ -43,16 +42,14 @@ static void rack_missing(struct admin_call *call) {
 static void rack_read(struct admin_call *call, rt_err err) {
     const char *group;
     json_t *bookies, *found = NULL;
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *racks = err ? json_object() : admin_record(call);
+    json_t *racks = admin_record_or_empty(call, err);
     if (!racks) return;
     json_object_foreach(racks, group, bookies) {
         json_t *rack = json_object_get(bookies, admin_param(call, "bookie"));
-        if (rack && !found) found = json_incref(rack);
+        if (rack && !found) found = rack;
     }
-    json_decref(racks);
     if (!found) return rack_missing(call);
-    admin_reply_json(call, found);
+    admin_reply_json(call, json_incref(found));
 }
 
 static void get_rack(struct admin_call *call) {
@@ -121,9 +118,8 @@ static void record_read(struct admin_call *call, rt_err err) {
                                           "msgRateOut", 120.0, "bandwidthIn", 100000.0,
                                           "bandwidthOut", 300000.0, "memory", 80.0, "dynamic", 1));
     }
-    if (err) return admin_refuse_err(call, err, NULL);
-    json_t *record = admin_record(call);
-    if (record) admin_reply_json(call, record);
+    json_t *record = admin_found_record(call, err, NULL);
+    if (record) admin_reply_json(call, json_incref(record));
 }
 
 static void get_record(struct admin_call *call) {

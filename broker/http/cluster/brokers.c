@@ -128,10 +128,9 @@ static void get_runtime(struct admin_call *call) {
 }
 
 static void on_values_read(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *values = err ? json_object() : admin_record(call);
+    json_t *values = admin_record_or_empty(call, err);
     json_object_del(values, BROKER_FORMER_STORES);
-    if (values) admin_reply_json(call, values);
+    if (values) admin_reply_json(call, json_incref(values));
 }
 
 static void get_values(struct admin_call *call) {

@@ -10,10 +10,6 @@ static const char *cluster_of(struct admin_call *call) {
     return admin_param(call, "cluster");
 }
 
-static bool cluster_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/clusters/%s", cluster_of(call));
-}
-
 static void cluster_finish(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Cluster does not exist");
     admin_reply_empty(call);
@@ -45,8 +41,7 @@ static json_t *cluster_defaults(void) {
 }
 
 static void cluster_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    json_t *record = admin_record(call);
+    json_t *record = admin_found_record(call, err, "Cluster does not exist");
     if (!record) return;
     bool is_ours = strcmp(cluster_of(call), call->site->cluster) == 0;
     if (is_ours && !json_object_get(record, "serviceUrl")) {
@@ -59,13 +54,13 @@ static void cluster_read(struct admin_call *call, rt_err err) {
     json_t *defaults = cluster_defaults();
     json_object_update_missing(record, defaults);
     json_decref(defaults);
-    admin_reply_json(call, record);
+    admin_reply_json(call, json_incref(record));
 }
 
 // The record of this broker's cluster is created without addresses, since they may change with
 // every start. The broker adds its own to the answer.
 static void get_cluster(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_read);
+    if (admin_cluster_path_set(call)) admin_read(call, cluster_read);
 }
 
 static bool body_take(struct admin_call *call) {
@@ -109,7 +104,7 @@ static void cluster_created(struct admin_call *call, rt_err err) {
 static void put_cluster(struct admin_call *call) {
     if (!admin_name_is_valid(cluster_of(call)))
         return admin_refuse(call, 412, "Cluster name is not valid");
-    if (body_take(call) && urls_are_valid(call) && cluster_path(call))
+    if (body_take(call) && urls_are_valid(call) && admin_cluster_path_set(call))
         admin_create(call, call->body, cluster_created);
 }
 
@@ -119,7 +114,7 @@ static bool merge(struct admin_call *call, json_t *record) {
 }
 
 static void post_cluster(struct admin_call *call) {
-    if (body_take(call) && urls_are_valid(call) && cluster_path(call))
+    if (body_take(call) && urls_are_valid(call) && admin_cluster_path_set(call))
         admin_update(call, merge, cluster_finish);
 }
 
@@ -133,12 +128,9 @@ static void policies_for_delete(struct admin_call *call, rt_err err) {
                                         "/policies", ""};
     enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
     char **paths = rt_arena_zero(call->arena, PARTS, sizeof(*paths));
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *record = err ? json_object() : admin_record(call);
+    json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
-    bool is_used = json_object_size(record) > 0;
-    json_decref(record);
-    if (is_used) return admin_refuse(call, 412, "Cluster not empty");
+    if (json_object_size(record)) return admin_refuse(call, 412, "Cluster not empty");
     for (size_t i = 0; i < PARTS; i++)
         paths[i] = rt_arena_print(call->arena, "/admin/clusters/%s%s", cluster_of(call), parts[i]);
     admin_delete_all(call, paths, PARTS, cluster_swept);
@@ -151,38 +143,27 @@ static void cluster_for_delete(struct admin_call *call, rt_err err) {
 }
 
 static void delete_cluster(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_delete);
+    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_delete);
 }
 
 // PEER CLUSTERS: the member peerClusterNames of the record
 
 static void peers_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    json_t *record = admin_record(call);
+    const json_t *record = admin_found_record(call, err, "Cluster does not exist");
     if (!record) return;
     json_t *peers = json_object_get(record, "peerClusterNames");
-    peers = json_incref(peers);
-    json_decref(record);
-    if (json_is_array(peers)) return admin_reply_json(call, peers);
-    json_decref(peers);
+    if (json_is_array(peers)) return admin_reply_json(call, json_incref(peers));
     admin_reply_empty(call);
 }
 
 static void get_peers(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, peers_read);
+    if (admin_cluster_path_set(call)) admin_read(call, peers_read);
 }
 
 static bool peers_change(struct admin_call *call, json_t *record) {
     json_object_set_new(record, "peerClusterNames",
                         call->body ? json_incref(call->body) : json_null());
     return true;
-}
-
-static bool is_listed(const struct meta_record_op *record, const char *name) {
-    for (size_t i = 0; i < record->name_count; i++) {
-        if (rt_bytes_equal(record->names[i], rt_bytes_of(name))) return true;
-    }
-    return false;
 }
 
 static void clusters_for_peers(struct admin_call *call, rt_err err) {
@@ -193,10 +174,10 @@ static void clusters_for_peers(struct admin_call *call, rt_err err) {
         const char *peer = json_string_value(name);
         if (strcmp(peer, cluster_of(call)) == 0)
             return admin_refuse(call, 412, "%s itself can't be part of peer-list", peer);
-        if (!is_listed(&call->steps.record, peer))
+        if (!admin_has_name(call, peer))
             return admin_refuse(call, 412, "Peer cluster %s does not exist", peer);
     }
-    if (cluster_path(call)) admin_update(call, peers_change, cluster_finish);
+    if (admin_cluster_path_set(call)) admin_update(call, peers_change, cluster_finish);
 }
 
 static void post_peers(struct admin_call *call) {
@@ -213,9 +194,8 @@ static bool migration_path(struct admin_call *call) {
 }
 
 static void migration_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_refuse_err(call, err, "Cluster does not exist");
-    json_t *record = admin_record(call);
-    if (record) admin_reply_json(call, record);
+    json_t *record = admin_found_record(call, err, "Cluster does not exist");
+    if (record) admin_reply_json(call, json_incref(record));
 }
 
 static void get_migration(struct admin_call *call) {
@@ -254,7 +234,7 @@ static void post_migration(struct admin_call *call) {
     if (!body_take(call)) return;
     if (admin_query_is_true(call, "migrated", false) && !has_address(call->body))
         return admin_refuse(call, 400, "Cluster url must not be empty");
-    if (cluster_path(call)) admin_read(call, cluster_for_migration);
+    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_migration);
 }
 
 // FAILURE DOMAINS: one record for each
@@ -289,7 +269,7 @@ static void cluster_for_get(struct admin_call *call, rt_err err) {
 }
 
 static void get_domain(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_get);
+    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_get);
 }
 
 // Reads all failure domains, one after the other. call->body collects the results, call->put has
@@ -355,23 +335,18 @@ static const char *common_broker(const json_t *one, const json_t *other) {
 
 static void other_read(struct admin_call *call, rt_err err) {
     const char *name = call->spaces[call->space_at++];
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *record = err ? json_object() : admin_record(call);
+    json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     bool is_itself = strcmp(name, admin_param(call, "name")) == 0;
     const char *broker = is_itself ? NULL : common_broker(call->body, record);
-    json_decref(record);
     if (broker) return admin_refuse(call, 409, "[%s] already exists in %s", broker, name);
     other_next(call);
 }
 
 static void others_listed(struct admin_call *call, rt_err err) {
-    size_t count = err ? 0 : call->steps.record.name_count;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    call->spaces = rt_arena_zero(call->arena, count + 1, sizeof(*call->spaces));
-    for (size_t i = 0; i < count; i++)
-        call->spaces[i] = rt_arena_text(call->arena, call->steps.record.names[i]);
-    call->space_count = count;
+    call->spaces = err ? NULL : admin_stored_names(call);
+    call->space_count = err ? 0 : call->steps.record.name_count;
     other_next(call);
 }
 
@@ -382,7 +357,7 @@ static void cluster_for_domain(struct admin_call *call, rt_err err) {
 }
 
 static void post_domain(struct admin_call *call) {
-    if (body_take(call) && cluster_path(call)) admin_read(call, cluster_for_domain);
+    if (body_take(call) && admin_cluster_path_set(call)) admin_read(call, cluster_for_domain);
 }
 
 static void domain_deleted(struct admin_call *call, rt_err err) {
@@ -395,7 +370,7 @@ static void cluster_for_removal(struct admin_call *call, rt_err err) {
 }
 
 static void delete_domain(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, cluster_for_removal);
+    if (admin_cluster_path_set(call)) admin_read(call, cluster_for_removal);
 }
 
 #define C "/admin/v2/clusters/:cluster"

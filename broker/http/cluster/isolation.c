@@ -12,8 +12,7 @@ struct isolation_call {
     struct admin_forward forward;
     const char **patterns;  // of the namespaces to unload
     size_t pattern_count;
-    char **tenants;
-    size_t tenant_count, tenant, space;
+    size_t next;  // index into call.result, which has all namespaces
 };
 static struct isolation_call *isolation_of(struct admin_call *call) {
     return rt_container_of(call, struct isolation_call, call);
@@ -21,10 +20,6 @@ static struct isolation_call *isolation_of(struct admin_call *call) {
 
 static const char *cluster_of(struct admin_call *call) {
     return admin_param(call, "cluster");
-}
-
-static bool cluster_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/clusters/%s", cluster_of(call));
 }
 
 static bool policies_path(struct admin_call *call) {
@@ -38,16 +33,16 @@ static void refuse_cluster(struct admin_call *call, rt_err err) {
 
 // READING
 
-static void refuse_policies(struct admin_call *call, rt_err err) {
-    if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    admin_refuse(call, 404, "NamespaceIsolationPolicies for cluster %s does not exist",
-                 cluster_of(call));
+// Returns NULL after refusing the call.
+static json_t *policies_record(struct admin_call *call, rt_err err) {
+    const char *not_found = rt_arena_print(
+        call->arena, "NamespaceIsolationPolicies for cluster %s does not exist", cluster_of(call));
+    return admin_found_record(call, err, not_found);
 }
 
 static void on_policies_read(struct admin_call *call, rt_err err) {
-    if (err) return refuse_policies(call, err);
-    json_t *record = admin_record(call);
-    if (record) admin_reply_json(call, record);
+    json_t *record = policies_record(call, err);
+    if (record) admin_reply_json(call, json_incref(record));
 }
 
 static void on_cluster_for_policies(struct admin_call *call, rt_err err) {
@@ -58,20 +53,17 @@ static void on_cluster_for_policies(struct admin_call *call, rt_err err) {
 }
 
 static void get_policies(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, on_cluster_for_policies);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_policies);
 }
 
 static void on_policy_read(struct admin_call *call, rt_err err) {
-    if (err) return refuse_policies(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = policies_record(call, err);
     if (!record) return;
     json_t *policy = json_object_get(record, admin_param(call, "policy"));
-    if (policy) json_incref(policy);
-    json_decref(record);
     if (!policy)
         return admin_refuse(call, 404, "Cannot find NamespaceIsolationPolicy %s for cluster %s",
                             admin_param(call, "policy"), cluster_of(call));
-    admin_reply_json(call, policy);
+    admin_reply_json(call, json_incref(policy));
 }
 
 static void on_cluster_for_read(struct admin_call *call, rt_err err) {
@@ -80,7 +72,7 @@ static void on_cluster_for_read(struct admin_call *call, rt_err err) {
 }
 
 static void get_policy(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, on_cluster_for_read);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_read);
 }
 
 // CHECKING a new policy, as strictly as Pulsar
@@ -184,50 +176,24 @@ static bool needs_unload(const struct isolation_call *self, const char *space) {
     return false;
 }
 
-static void tenant_next(struct isolation_call *self);
-static void namespace_next(struct isolation_call *self);
+static void namespace_next(struct admin_call *call);
 
 static void on_unloaded(struct admin_forward *forward) {
     if (!admin_forward_is_ok(forward) && forward->peer.status != 404)
         return admin_forward_refuse(forward);
-    namespace_next(isolation_of(forward->call));
+    namespace_next(forward->call);
 }
 
-static void namespace_next(struct isolation_call *self) {
-    struct admin_call *call = &self->call;
-    const char *tenant = self->tenants[self->tenant - 1];
-    while (self->space < call->space_count) {
-        const char *name =
-            rt_arena_print(call->arena, "%s/%s", tenant, call->spaces[self->space++]);
+static void namespace_next(struct admin_call *call) {
+    struct isolation_call *self = isolation_of(call);
+    while (self->next < json_array_size(call->result)) {
+        const char *name = json_string_value(json_array_get(call->result, self->next++));
         if (!needs_unload(self, name)) continue;
         self->forward = (struct admin_forward){.done = on_unloaded};
         return admin_forward(call, &self->forward, admin_any_web_url(call->admin), "PUT",
                              rt_arena_print(call->arena, "/admin/v2/namespaces/%s/unload", name));
     }
-    tenant_next(self);
-}
-
-static void namespaces_listed(struct admin_call *call, rt_err err) {
-    struct isolation_call *self = isolation_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (err) call->space_count = 0;
-    self->space = 0;
-    namespace_next(self);
-}
-
-static void tenant_next(struct isolation_call *self) {
-    if (self->tenant == self->tenant_count) return admin_reply_empty(&self->call);
-    admin_list_spaces(&self->call, self->tenants[self->tenant++], namespaces_listed);
-}
-
-static void tenants_listed(struct admin_call *call, rt_err err) {
-    struct isolation_call *self = isolation_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    self->tenant_count = err ? 0 : call->steps.record.name_count;
-    self->tenants = rt_arena_zero(call->arena, self->tenant_count + 1, sizeof(char *));
-    for (size_t i = 0; i < self->tenant_count; i++)
-        self->tenants[i] = rt_arena_text(call->arena, call->steps.record.names[i]);
-    tenant_next(self);
+    admin_reply_empty(call);
 }
 
 // WRITING
@@ -243,7 +209,7 @@ static bool policy_change(struct admin_call *call, json_t *record) {
 static void policy_written(struct admin_call *call, rt_err err) {
     bool is_ours = strcmp(cluster_of(call), call->site->cluster) == 0;
     if (err || !is_ours || !isolation_of(call)->pattern_count) return admin_finish(call, err);
-    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_listed);
+    admin_list_all_spaces(call, namespace_next);
 }
 
 static void on_cluster_for_write(struct admin_call *call, rt_err err) {
@@ -256,7 +222,7 @@ static void post_policy(struct admin_call *call) {
     if (!list_is_valid(call, "namespaces", false) || !list_is_valid(call, "primary", false) ||
         !list_is_valid(call, "secondary", true) || !failover_is_valid(call))
         return;
-    if (cluster_path(call)) admin_read(call, on_cluster_for_write);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_write);
 }
 
 // As in Pulsar, deleting a policy that does not exist succeeds.
@@ -271,7 +237,7 @@ static void on_cluster_for_removal(struct admin_call *call, rt_err err) {
 }
 
 static void delete_policy(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, on_cluster_for_removal);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_removal);
 }
 
 // BROKERS and their policies
@@ -307,8 +273,7 @@ static json_t *broker_describe(struct admin_call *call, json_t *record, const ch
 }
 
 static void on_policies_for_brokers(struct admin_call *call, rt_err err) {
-    if (err) return refuse_policies(call, err);
-    json_t *record = admin_record(call), *answer;
+    json_t *record = policies_record(call, err), *answer;
     if (!record) return;
     if (rt_http_param(call->http, "broker")) {
         answer = broker_describe(call, record, admin_param(call, "broker"));
@@ -320,7 +285,6 @@ static void on_policies_for_brokers(struct admin_call *call, rt_err err) {
             json_array_append_new(answer, broker_describe(call, record, json_string_value(id)));
         json_decref(ids);
     }
-    json_decref(record);
     admin_reply_json(call, answer);
 }
 
@@ -330,7 +294,7 @@ static void on_cluster_for_brokers(struct admin_call *call, rt_err err) {
 }
 
 static void get_brokers(struct admin_call *call) {
-    if (cluster_path(call)) admin_read(call, on_cluster_for_brokers);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_for_brokers);
 }
 
 #define POLICIES "/admin/v2/clusters/:cluster/namespaceIsolationPolicies"

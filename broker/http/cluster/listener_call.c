@@ -71,11 +71,6 @@ static void call_forward(struct admin_call *call, const char *space) {
         on_answer(&self->passed, BROKER_MANAGE_UNSUPPORTED, self->listener->if_absent, NULL);
 }
 
-static const char *namespace_of(struct admin_call *call) {
-    return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                          admin_param(call, "namespace"));
-}
-
 static void not_found_reply(struct admin_call *call) {
     if (rt_container_of(call, struct admin_listener_call, call)->is_being_deleted)
         return admin_refuse(call, 404, "The namespace is being deleted");
@@ -83,7 +78,7 @@ static void not_found_reply(struct admin_call *call) {
 }
 
 static void on_absence_permit(struct admin_call *call, rt_err err) {
-    if (err == RT_EACCESS) return call_forward(call, namespace_of(call));
+    if (err == RT_EACCESS) return call_forward(call, admin_namespace(call));
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     not_found_reply(call);
 }
@@ -103,13 +98,11 @@ static void absence_answer(struct admin_call *call, bool is_being_deleted) {
 // would outlast it.
 static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND) return absence_answer(call, false);
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
-    json_decref(record);
     if (is_deleted) return absence_answer(call, true);
-    call_forward(call, namespace_of(call));
+    call_forward(call, admin_namespace(call));
 }
 
 void admin_listener_ask(struct admin_call *call, const struct admin_listener *listener) {

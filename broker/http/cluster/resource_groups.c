@@ -7,8 +7,7 @@
 // The state of a search for a namespace that uses the group.
 struct group_call {
     struct admin_call call;
-    char **tenants;
-    size_t tenant_count, tenant, space;
+    size_t next;  // index into call.result
 };
 static struct group_call *group_call_of(struct admin_call *call) {
     return rt_container_of(call, struct group_call, call);
@@ -25,19 +24,13 @@ static void group_finish(struct admin_call *call, rt_err err) {
 
 // READING
 
-static void groups_listed(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    admin_reply_json(call, err ? json_array() : admin_names(call));
-}
-
 static void list_groups(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/resourcegroups")) admin_list(call, groups_listed);
+    if (admin_path_set(call, "/admin/resourcegroups")) admin_list(call, admin_reply_names);
 }
 
 static void on_group_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_refuse_err(call, err, "ResourceGroup does not exist");
-    json_t *record = admin_record(call);
-    if (record) admin_reply_json(call, record);
+    json_t *record = admin_found_record(call, err, "ResourceGroup does not exist");
+    if (record) admin_reply_json(call, json_incref(record));
 }
 
 static void get_group(struct admin_call *call) {
@@ -73,56 +66,29 @@ static void put_group(struct admin_call *call) {
 
 // DELETING. Reads all namespaces first, because one that uses the group would lose its limit.
 
-static void tenant_next(struct group_call *own);
-static void namespace_next(struct group_call *own);
+static void namespace_next(struct admin_call *call);
 
 static void on_namespace_read(struct admin_call *call, rt_err err) {
-    struct group_call *own = group_call_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *record = err ? json_object() : admin_record(call);
+    const json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     const char *group = json_string_value(json_object_get(record, "resource_group_name"));
-    bool is_used = group && strcmp(group, admin_param(call, "group")) == 0;
-    json_decref(record);
-    if (is_used) return admin_refuse(call, 412, "ResourceGroup is in use");
-    namespace_next(own);
+    if (group && strcmp(group, admin_param(call, "group")) == 0)
+        return admin_refuse(call, 412, "ResourceGroup is in use");
+    namespace_next(call);
 }
 
-static void namespace_next(struct group_call *own) {
-    struct admin_call *call = &own->call;
-    if (own->space == call->space_count) return tenant_next(own);
-    if (admin_path_set(call, "/admin/policies/%s/%s", own->tenants[own->tenant - 1],
-                       call->spaces[own->space++]))
+static void namespace_next(struct admin_call *call) {
+    const json_t *space = json_array_get(call->result, group_call_of(call)->next++);
+    if (!space) {
+        if (group_path(call)) admin_delete(call, group_finish);
+    } else if (admin_path_set(call, "/admin/policies/%s", json_string_value(space))) {
         admin_read(call, on_namespace_read);
-}
-
-static void namespaces_listed(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (err) call->space_count = 0;
-    group_call_of(call)->space = 0;
-    namespace_next(group_call_of(call));
-}
-
-static void tenant_next(struct group_call *own) {
-    struct admin_call *call = &own->call;
-    if (own->tenant < own->tenant_count)
-        return admin_list_spaces(call, own->tenants[own->tenant++], namespaces_listed);
-    if (group_path(call)) admin_delete(call, group_finish);
-}
-
-static void tenants_listed(struct admin_call *call, rt_err err) {
-    struct group_call *own = group_call_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    own->tenant_count = err ? 0 : call->steps.record.name_count;
-    own->tenants = rt_arena_zero(call->arena, own->tenant_count + 1, sizeof(char *));
-    for (size_t i = 0; i < own->tenant_count; i++)
-        own->tenants[i] = rt_arena_text(call->arena, call->steps.record.names[i]);
-    tenant_next(own);
+    }
 }
 
 static void on_group_for_delete(struct admin_call *call, rt_err err) {
     if (err) return group_finish(call, err);
-    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_listed);
+    admin_list_all_spaces(call, namespace_next);
 }
 
 static void delete_group(struct admin_call *call) {

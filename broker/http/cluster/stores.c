@@ -196,11 +196,9 @@ static void on_folder(struct admin_call *call, rt_err err) {
 
 static void on_record(struct admin_call *call, rt_err err) {
     struct store_trial *trial = &stores_call_of(call)->trial;
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *record = err ? json_object() : admin_record(call);
+    json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     json_t *before = broker_stores_select(record, BROKER_STORE_OPTIONS), *after = json_copy(before);
-    json_decref(record);
     changes_apply(after, state_of(call, "changes"));
     json_object_set_new(call->result, "before", before);
     json_object_set_new(call->result, "after", after);

@@ -113,10 +113,7 @@ static void get_user(struct admin_call *call) {
 static void on_namespace_read(struct admin_call *call, rt_err err) {
     const char *only = admin_query(call, "principal");
     if (admin_namespace_err(call, err)) return admin_finish_namespace(call, err);
-    page_reply(call, BROKER_TABLE_RULES,
-               rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                              admin_param(call, "namespace")),
-               only && *only ? only : NULL);
+    page_reply(call, BROKER_TABLE_RULES, admin_namespace(call), only && *only ? only : NULL);
 }
 
 static void list_rules(struct admin_call *call) {

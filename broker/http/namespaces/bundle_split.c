@@ -28,11 +28,6 @@ static struct split_call *split_of(struct admin_call *call) {
     return rt_container_of(call, struct split_call, call);
 }
 
-static struct rt_bytes namespace_of(struct admin_call *call) {
-    return rt_bytes_of(rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                      admin_param(call, "namespace")));
-}
-
 // CHANGING THE RECORD. If it has other bundles by now, for example after another split, these are
 // kept. If it has none, the bundles that were read earlier are used.
 
@@ -71,7 +66,8 @@ static void record_changed(struct admin_call *call, rt_err err) {
     struct split_call *own = split_of(call);
     if (err || !unloads(call)) return admin_finish(call, err);
     own->release.done = on_released;
-    broker_owners_release(call->site->owners, namespace_of(call), &own->range, &own->release);
+    broker_owners_release(call->site->owners, rt_bytes_of(admin_namespace(call)), &own->range,
+                          &own->release);
 }
 
 static void record_change(struct admin_call *call) {
@@ -95,7 +91,8 @@ static void split_here(struct admin_call *call) {
     if (unloads(call)) return record_change(call);
     own->split = (struct broker_split){
         .done = on_split, .boundaries = own->boundaries, .count = own->boundary_count};
-    if (!broker_owners_split(call->site->owners, namespace_of(call), &own->range, &own->split))
+    if (!broker_owners_split(call->site->owners, rt_bytes_of(admin_namespace(call)), &own->range,
+                             &own->split))
         record_change(call);
 }
 
@@ -106,9 +103,10 @@ static void split_start(struct admin_call *call) {
     if (!own->boundary_count) return admin_reply_empty(call);
     if (!broker_owners_can_transfer(call->site->owners) && !unloads(call))
         return record_change(call);
-    own->search = (struct admin_search){
-        .ask = {.space = namespace_of(call), .hash = own->range.low, .only_looks = true},
-        .here = split_here};
+    own->search = (struct admin_search){.ask = {.space = rt_bytes_of(admin_namespace(call)),
+                                                .hash = own->range.low,
+                                                .only_looks = true},
+                                        .here = split_here};
     admin_search(call, &own->search);
 }
 
@@ -124,7 +122,8 @@ static int hash_compare(const void *a, const void *b) {
 static void boundaries_choose(struct admin_call *call) {
     struct split_call *own = split_of(call);
     size_t count = own->hash_count, kept = 0;
-    bool is_system = rt_bytes_equal(namespace_of(call), RT_BYTES_LITERAL(BROKER_LEADER_SPACE));
+    bool is_system =
+        rt_bytes_equal(rt_bytes_of(admin_namespace(call)), RT_BYTES_LITERAL(BROKER_LEADER_SPACE));
     if (count < 2 && !is_system) own->boundary_count = 0;
     if (count >= 2 && own->algorithm == TOPIC_COUNT_EQUALLY) {
         qsort(own->hashes, count, sizeof(own->hashes[0]), hash_compare);

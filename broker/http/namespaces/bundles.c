@@ -171,8 +171,7 @@ static void clients_notify(struct unload_call *self, bool is_moved) {
     struct admin_call *call = &self->call;
     const struct broker_admin_site *site = call->site;
     const struct broker_peer *peer = broker_peers_find(peers_of(call), self->destination);
-    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                       admin_param(call, "namespace"));
+    const char *space = admin_namespace(call);
     struct broker_urls urls = {"", "", "", ""};
     bool is_known =
         is_moved && peer && !json_object_size(json_object_get(peer->record, "advertisedListeners"));
@@ -198,8 +197,7 @@ static void on_moved(struct admin_forward *forward) {
 // takes it.
 static struct admin_search *search_of(struct unload_call *self, bool takes) {
     struct admin_call *call = &self->call;
-    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                       admin_param(call, "namespace"));
+    const char *space = admin_namespace(call);
     self->shares.search = (struct admin_search){.ask = {.space = rt_bytes_of(space),
                                                         .hash = self->range.low,
                                                         .is_authoritative = takes,

@@ -27,8 +27,7 @@ static struct definitions_call *self_of(struct admin_call *call) {
 
 static void on_namespace_read(struct admin_call *call, rt_err err) {
     struct definitions_call *self = self_of(call);
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     json_t *partners = broker_definition_peer_clusters(record, call->site->cluster);
     const char *cluster = admin_query(call, "cluster");
@@ -36,7 +35,6 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     self->lists_cluster = cluster && rt_json_has_text(partners, cluster);
     self->is_inherited = broker_sharing_of(record).is_inherited;
     json_decref(partners);
-    json_decref(record);
     if (is_deleted) return admin_refuse(call, 404, "The namespace is being deleted");
     self->next(call);
 }
@@ -55,26 +53,18 @@ static bool options_path(struct admin_call *call) {
                           self_of(call)->space);
 }
 
-// Sets `options` to NULL if there are none. Returns false after refusing the call.
-static bool options_parse(struct admin_call *call, rt_err err, json_t **options) {
-    *options = err ? NULL : admin_record(call);
-    if (err && err != RT_ENOTFOUND) admin_refuse_err(call, err, NULL);
-    return err ? err == RT_ENOTFOUND : *options != NULL;
-}
-
 // WHICH KINDS TRAVEL
 
 static void options_reply(struct admin_call *call, rt_err err) {
-    json_t *options, *kinds = NULL, *is_optional;
+    json_t *options = admin_record_or_empty(call, err), *kinds = NULL, *is_optional;
     const char *kind;
-    if (!options_parse(call, err, &options)) return;
+    if (!options) return;
     kinds = broker_definitions_kinds(call->site->service);
     json_object_foreach(kinds, kind, is_optional) {
         bool travels =
             broker_definition_kind_is_replicated(options, kind, json_is_true(is_optional));
         json_object_set_new(kinds, kind, json_boolean(travels && !self_of(call)->is_inherited));
     }
-    json_decref(options);
     admin_reply_json(call, kinds);
 }
 
@@ -192,10 +182,9 @@ static void on_deletion(struct broker_steps *steps, rt_err err) {
 static void deletion_fetch(struct admin_call *call, rt_err err) {
     struct definitions_call *self = self_of(call);
     struct rt_buf path = {0};
-    json_t *options;
-    if (!options_parse(call, err, &options)) return;
+    const json_t *options = admin_record_or_empty(call, err);
+    if (!options) return;
     bool travels = broker_definition_kind_is_replicated(options, BROKER_KIND_DELETIONS, false);
-    json_decref(options);
     if (!travels) return identity_reply(call, false, NULL);
     broker_definition_path(rt_bytes_of(self->space), BROKER_KIND_DELETIONS,
                            rt_arena_text(call->arena, self->topic.local), &path);

@@ -51,8 +51,7 @@ static void position_add(struct admin_call *call, struct rt_bytes full) {
 }
 
 static void positions_reply(struct admin_call *call) {
-    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                       admin_param(call, "namespace"));
+    const char *space = admin_namespace(call);
     admin_reply_json(call, json_pack("{s:s, s:s, s:o}", "namespace", space, "bundle",
                                      admin_param(call, "bundle"), "topicHashPositions",
                                      position_call_of(call)->positions));

@@ -10,27 +10,17 @@ static const char affinity[] = "bookieAffinityGroup",
 
 // Its record is read or changed only after that of the namespace was found.
 static bool local_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/local-policies/%s/%s", admin_param(call, "tenant"),
-                          admin_param(call, "namespace"));
-}
-
-static json_t *member_take(struct admin_call *call, const char *name) {
-    json_t *record = admin_record(call);
-    json_t *value = record ? json_object_get(record, name) : NULL;
-    if (!record) return NULL;
-    value = value && !json_is_null(value) ? json_incref(value) : json_null();
-    json_decref(record);
-    return value;
+    return admin_path_set(call, "/admin/local-policies/%s", admin_namespace(call));
 }
 
 // PREFERRED BOOKIES
 
 static void affinity_answer(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *value = err ? json_null() : member_take(call, affinity);
-    if (!value) return;
-    if (json_is_null(value)) return admin_reply_empty(call);
-    admin_reply_json(call, value);
+    const json_t *record = admin_record_or_empty(call, err);
+    if (!record) return;
+    json_t *value = json_object_get(record, affinity);
+    if (!value || json_is_null(value)) return admin_reply_empty(call);
+    admin_reply_json(call, json_incref(value));
 }
 
 static void affinity_find(struct admin_call *call, rt_err err) {
@@ -91,16 +81,11 @@ static void set_migration(struct admin_call *call) {
 // ANTI-AFFINITY GROUPS. The name of the group is sent as plain text, not as JSON.
 
 static void group_answer(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *value = err ? json_null() : member_take(call, anti_affinity);
-    if (!value) return;
-    const char *text = json_string_value(value);
-    if (text) text = rt_arena_text(call->arena, rt_bytes_of(text));
-    json_decref(value);
-    if (text)
-        admin_reply_text(call, 200, text);
-    else
-        admin_reply_empty(call);
+    const json_t *record = admin_record_or_empty(call, err);
+    if (!record) return;
+    const char *group = rt_json_string_of(record, anti_affinity);
+    if (!group) return admin_reply_empty(call);
+    admin_reply_text(call, 200, rt_arena_text(call->arena, rt_bytes_of(group)));
 }
 
 static void group_find(struct admin_call *call, rt_err err) {
@@ -158,14 +143,12 @@ static void member_next(struct group_call *own) {
 
 static void member_read(struct admin_call *call, rt_err err) {
     struct group_call *own = group_call_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *group = err ? json_null() : member_take(call, anti_affinity);
-    if (!group) return;
-    const char *name = json_string_value(group);
+    const json_t *record = admin_record_or_empty(call, err);
+    if (!record) return;
+    const char *name = rt_json_string_of(record, anti_affinity);
     if (name && strcasecmp(name, admin_param(call, "group")) == 0)
         json_array_append_new(call->body,
                               json_sprintf("%s/%s", own->tenant, call->spaces[own->at]));
-    json_decref(group);
     own->at++;
     member_next(own);
 }
@@ -186,8 +169,7 @@ static void list_group(struct admin_call *call) {
     const char *tenant = admin_query(call, "tenant");
     group_call_of(call)->tenant = tenant ? tenant : admin_query(call, "property");
     if (!group_call_of(call)->tenant) return admin_refuse(call, 412, "Tenant should not be null");
-    if (admin_path_set(call, "/admin/clusters/%s", admin_param(call, "cluster")))
-        admin_read(call, cluster_read);
+    if (admin_cluster_path_set(call)) admin_read(call, cluster_read);
 }
 
 #define N "/admin/v2/namespaces/:tenant/:namespace"

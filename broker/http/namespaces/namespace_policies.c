@@ -30,8 +30,7 @@ static json_t *value_in_force(struct admin_call *call, const char *path, json_t 
 
 static void on_policy_read(struct admin_call *call, rt_err err) {
     const struct broker_policy *policy = policy_of(call);
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     json_t *value = json_object_get(record, policy->namespace.member);
     if (policy->is_by_cluster) value = json_object_get(value, call->site->cluster);
@@ -41,7 +40,6 @@ static void on_policy_read(struct admin_call *call, rt_err err) {
         json_incref(value);
     else if (policy->unset)
         value = json_loads(policy->unset, JSON_DECODE_ANY, NULL);
-    json_decref(record);
     if (value)
         admin_reply_json(call, value);
     else
@@ -185,13 +183,11 @@ static void put_property(struct admin_call *call) {
 }
 
 static void on_property_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     const char *value = json_string_value(
         json_object_get(rt_json_object_ensure(record, "properties"), key_of(call)));
     const char *text = value ? rt_arena_text(call->arena, rt_bytes_of(value)) : NULL;
-    json_decref(record);
     if (text)
         admin_reply_text(call, 200, text);
     else

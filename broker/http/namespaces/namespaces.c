@@ -36,16 +36,14 @@ static void on_cluster_read(struct admin_call *call, rt_err err) {
 }
 
 static void list_namespaces_of_cluster(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/clusters/%s", admin_param(call, "cluster")))
-        admin_read(call, on_cluster_read);
+    if (admin_cluster_path_set(call)) admin_read(call, on_cluster_read);
 }
 
 // If the namespace does not set is_allow_auto_update_schema, the broker's default is returned,
 // because clients take the value as the one in force.
 static void on_namespace_read(struct admin_call *call, rt_err err) {
     static const char updates[] = "is_allow_auto_update_schema";
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     json_object_del(record, BROKER_NAMESPACE_ID);
     json_object_del(record, BROKER_NAMESPACE_SHARES);
@@ -61,7 +59,7 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (!json_is_boolean(json_object_get(record, updates)))
         json_object_set_new(record, updates,
                             json_boolean(call->site->topics->spaces.settings.updates_schemas));
-    admin_reply_json(call, record);
+    admin_reply_json(call, json_incref(record));
 }
 
 static void on_bundles_read(struct admin_call *call, rt_err err) {
@@ -153,11 +151,9 @@ static void namespaces_counted(struct admin_call *call, rt_err err) {
 // tenant must allow.
 static void on_tenant_for_create(struct admin_call *call, rt_err err) {
     const char *own = own_cluster(call), *name = admin_param(call, "tenant");
-    if (err) return admin_refuse_err(call, err, "Tenant does not exist");
-    json_t *tenant = admin_record(call);
+    json_t *tenant = admin_found_record(call, err, "Tenant does not exist");
     if (!tenant) return;
     bool is_allowed = !*own || rt_json_has_text(json_object_get(tenant, "allowedClusters"), own);
-    json_decref(tenant);
     if (is_allowed) return admin_list_spaces(call, name, namespaces_counted);
     admin_refuse(call, 403,
                  "Cluster [%s] is not in the list of allowed clusters list for tenant [%s]", own,
@@ -165,8 +161,7 @@ static void on_tenant_for_create(struct admin_call *call, rt_err err) {
 }
 
 static void policies_checked(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
-        admin_read(call, on_tenant_for_create);
+    if (admin_tenant_path_set(call)) admin_read(call, on_tenant_for_create);
 }
 
 static void namespace_create(struct admin_call *call) {
@@ -210,13 +205,10 @@ static void put_legacy_namespace(struct admin_call *call) {
 // REPLICATION
 
 static void on_replication_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
+    json_t *record = admin_namespace_record(call, err);
     if (!record) return;
     json_t *clusters = json_object_get(record, "replication_clusters");
-    clusters = json_is_array(clusters) ? json_incref(clusters) : json_array();
-    json_decref(record);
-    admin_reply_json(call, clusters);
+    admin_reply_json(call, json_is_array(clusters) ? json_incref(clusters) : json_array());
 }
 
 static void get_replication(struct admin_call *call) {

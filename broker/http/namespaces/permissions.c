@@ -33,12 +33,8 @@ static bool is_admitted(struct admin_call *call, json_t *added) {
 }
 
 static void answer(struct admin_call *call, rt_err err, json_t *(*part)(json_t *record)) {
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
-    if (!record) return;
-    json_t *value = json_incref(part(record));
-    json_decref(record);
-    admin_reply_json(call, value);
+    json_t *record = admin_namespace_record(call, err);
+    if (record) admin_reply_json(call, json_incref(part(record)));
 }
 
 // PERMISSIONS ON A NAMESPACE
@@ -156,12 +152,8 @@ static json_t *topic_grants(json_t *record, const char *topic) {
 }
 
 static void topic_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_namespace(call, err);
-    json_t *record = admin_record(call);
-    if (!record) return;
-    json_t *value = topic_grants(record, topic_of(call));
-    json_decref(record);
-    admin_reply_json(call, value);
+    json_t *record = admin_namespace_record(call, err);
+    if (record) admin_reply_json(call, topic_grants(record, topic_of(call)));
 }
 
 static void get_topic(struct admin_call *call) {

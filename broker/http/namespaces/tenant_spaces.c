@@ -63,13 +63,6 @@ static void look(struct admin_call *call) {
     call->updated(call, RT_OK);
 }
 
-static bool is_cluster(const struct admin_call *call, const char *name) {
-    for (size_t i = 0; i < call->steps.record.name_count; i++) {
-        if (rt_bytes_equal(call->steps.record.names[i], rt_bytes_of(name))) return true;
-    }
-    return strcmp(name, "global") == 0;
-}
-
 static void on_clusters(struct admin_call *call, rt_err err) {
     size_t count = call->cluster_count;
     if (err && err != RT_ENOTFOUND) return call->updated(call, err);
@@ -78,7 +71,7 @@ static void on_clusters(struct admin_call *call, rt_err err) {
     room(call, count);
     for (size_t i = 0; i < count; i++) {
         char *name = call->clusters[i];
-        if (is_cluster(call, name))
+        if (admin_has_name(call, name) || strcmp(name, "global") == 0)
             call->clusters[call->cluster_count++] = name;
         else
             call->spaces[call->space_count++] = name;
@@ -89,9 +82,7 @@ static void on_clusters(struct admin_call *call, rt_err err) {
 static void on_listed(struct admin_call *call, rt_err err) {
     if (err) return call->updated(call, err);
     call->cluster_count = call->steps.record.name_count;
-    call->clusters = rt_arena_zero(call->arena, call->cluster_count + 1, sizeof(char *));
-    for (size_t i = 0; i < call->cluster_count; i++)
-        call->clusters[i] = rt_arena_text(call->arena, call->steps.record.names[i]);
+    call->clusters = admin_stored_names(call);
     if (admin_path_set(call, "/admin/clusters")) admin_list(call, on_clusters);
 }
 
@@ -100,4 +91,28 @@ void admin_list_spaces(struct admin_call *call, const char *tenant, admin_step *
     call->updated = next;
     call->space_count = call->space_at = 0;
     if (spaces_path(call, NULL)) admin_list(call, on_listed);
+}
+
+// ALL TENANTS. One that is deleted meanwhile is skipped.
+
+static void on_tenant_listed(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    for (size_t i = 0; !err && i < call->space_count; i++)
+        json_array_append_new(call->result,
+                              json_sprintf("%s/%s", call->spaces_of, call->spaces[i]));
+    if (!*call->tenants) return call->listed_all(call);
+    admin_list_spaces(call, *call->tenants++, on_tenant_listed);
+}
+
+static void on_tenants(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (err || !call->steps.record.name_count) return call->listed_all(call);
+    call->tenants = admin_stored_names(call);
+    admin_list_spaces(call, *call->tenants++, on_tenant_listed);
+}
+
+void admin_list_all_spaces(struct admin_call *call, admin_handler *next) {
+    call->listed_all = next;
+    call->result = json_array();
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, on_tenants);
 }

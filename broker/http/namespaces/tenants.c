@@ -11,34 +11,23 @@ static const struct broker_value_member members[] = {
     {"adminRoles", &broker_value_texts, "[]"}, {"allowedClusters", &broker_value_texts, "[]"}, {0}};
 static const struct broker_value_shape shape = {.kind = BROKER_VALUE_OBJECT, .members = members};
 
-static bool tenant_path(struct admin_call *call) {
-    return admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant"));
-}
-
 // LISTING AND READING
 
-static void tenants_listed(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    admin_reply_json(call, err ? json_array() : admin_names(call));
-}
-
 static void list_tenants(struct admin_call *call) {
-    if (admin_path_set(call, "/admin/policies")) admin_list(call, tenants_listed);
+    if (admin_path_set(call, "/admin/policies")) admin_list(call, admin_reply_names);
 }
 
 static void tenant_read(struct admin_call *call, rt_err err) {
     struct rt_why why = {{0}};
-    if (err) return admin_refuse_err(call, err, "Tenant does not exist");
-    json_t *record = admin_record(call);
+    json_t *record = admin_found_record(call, err, "Tenant does not exist");
     if (!record) return;
     json_t *value = broker_value_shape_parse(&shape, record, &why);
-    json_decref(record);
     if (!value) return admin_refuse(call, 500, "The record of the tenant is invalid: %s", why.text);
     admin_reply_json(call, value);
 }
 
 static void get_tenant(struct admin_call *call) {
-    if (tenant_path(call)) admin_read(call, tenant_read);
+    if (admin_tenant_path_set(call)) admin_read(call, tenant_read);
 }
 
 // WRITING. The clusters in allowedClusters must exist.
@@ -75,13 +64,6 @@ static bool body_take(struct admin_call *call) {
     return !is_empty && roles_are_valid(call);
 }
 
-static bool has_name(const struct meta_record_op *record, const char *name) {
-    for (size_t i = 0; i < record->name_count; i++) {
-        if (rt_bytes_equal(record->names[i], rt_bytes_of(name))) return true;
-    }
-    return false;
-}
-
 static bool clusters_exist(struct admin_call *call, rt_err err) {
     size_t i = 0;
     const json_t *name;
@@ -90,7 +72,7 @@ static bool clusters_exist(struct admin_call *call, rt_err err) {
         return false;
     }
     json_array_foreach(json_object_get(call->body, "allowedClusters"), i, name) {
-        if (!err && has_name(&call->steps.record, json_string_value(name))) continue;
+        if (!err && admin_has_name(call, json_string_value(name))) continue;
         admin_refuse(call, 412, "Clusters do not exist");
         return false;
     }
@@ -108,7 +90,7 @@ static void tenants_counted(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err && most && call->steps.record.name_count >= (size_t)most)
         return admin_refuse(call, 412, "Exceed the maximum number of tenants");
-    if (tenant_path(call)) admin_create(call, call->body, tenant_created);
+    if (admin_tenant_path_set(call)) admin_create(call, call->body, tenant_created);
 }
 
 static void clusters_for_new(struct admin_call *call, rt_err err) {
@@ -131,12 +113,11 @@ static bool tenant_change(struct admin_call *call, json_t *record) {
 static void tenant_updated(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND)
         return admin_refuse(call, 404, "Tenant %s not found", admin_param(call, "tenant"));
-    if (err) return admin_refuse_err(call, err, NULL);
-    admin_reply_empty(call);
+    admin_finish(call, err);
 }
 
 static void clusters_for_old(struct admin_call *call, rt_err err) {
-    if (clusters_exist(call, err) && tenant_path(call))
+    if (clusters_exist(call, err) && admin_tenant_path_set(call))
         admin_update(call, tenant_change, tenant_updated);
 }
 

@@ -97,9 +97,8 @@ static void post_finish(struct admin_call *call) {
 }
 
 static void on_progress_read(struct admin_call *call, rt_err err) {
-    if (err) return admin_refuse_err(call, err, "This cluster was not made by geminga restore");
-    json_t *record = admin_record(call);
-    if (record) admin_reply_json(call, record);
+    json_t *record = admin_found_record(call, err, "This cluster was not made by geminga restore");
+    if (record) admin_reply_json(call, json_incref(record));
 }
 
 static void get_progress(struct admin_call *call) {

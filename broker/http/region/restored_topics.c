@@ -263,12 +263,10 @@ static void on_partitions_read(struct admin_call *call, rt_err err) {
 }
 
 static void on_namespace(struct admin_call *call, rt_err err) {
-    if (err) return admin_finish_namespace(call, err);
-    json_t *policies = admin_record(call);
+    json_t *policies = admin_namespace_record(call, err);
     if (!policies) return;
     const size_t clusters = json_array_size(json_object_get(policies, "replication_clusters"));
     claim_of(call)->topics_max = admin_topics_max(call, policies);
-    json_decref(policies);
     if (clusters > 1)
         return admin_refuse(call, 412,
                             "The namespace is replicated, and other clusters may still have these "

@@ -267,17 +267,6 @@ static void each_search(struct topic_call *call) {
 // THE REQUEST. These functions keep the value of an absent parameter, and return false after
 // refusing the call.
 
-static bool number_read(struct admin_call *call, const char *name, uint64_t min, uint64_t max,
-                        uint64_t *value) {
-    const char *text = admin_query(call, name);
-    char *end;
-    if (!text) return true;
-    *value = strtoull(text, &end, 10);
-    if (*text >= '0' && *text <= '9' && !*end && *value >= min && *value <= max) return true;
-    admin_refuse(call, 400, "%s must be a number from %" PRIu64 " to %" PRIu64, name, min, max);
-    return false;
-}
-
 static bool bound_read(struct admin_call *call, const char *name, struct search_bound *bound) {
     const char *text = admin_query(call, name);
     if (!text || search_bound_parse(rt_bytes_of(text), bound)) return true;
@@ -313,11 +302,11 @@ static void get_search(struct admin_call *call) {
     self->is_from_latest = from && strcmp(from, "latest") == 0;
     if ((!self->is_from_latest && !bound_read(call, "from", &query->from)) ||
         !bound_read(call, "to", &query->to) ||
-        !number_read(call, "since", 0, INT64_MAX, &query->since_ms) ||
-        !number_read(call, "until", 0, INT64_MAX, &query->until_ms) ||
-        !number_read(call, "offset", 0, INT64_MAX, &query->offset_min) ||
-        !number_read(call, "limit", 1, LIMIT_MAX, &query->limit) ||
-        !number_read(call, "payloadBytes", 0, PAYLOAD_BYTES_MAX, &query->payload_bytes) ||
+        !admin_query_number(call, "since", 0, INT64_MAX, &query->since_ms) ||
+        !admin_query_number(call, "until", 0, INT64_MAX, &query->until_ms) ||
+        !admin_query_number(call, "offset", 0, INT64_MAX, &query->offset_min) ||
+        !admin_query_number(call, "limit", 1, LIMIT_MAX, &query->limit) ||
+        !admin_query_number(call, "payloadBytes", 0, PAYLOAD_BYTES_MAX, &query->payload_bytes) ||
         !choice_read(call, "order", "oldest", "newest", &query->is_backward) ||
         !choice_read(call, "source", "log", "compacted", &self->reads_compacted) ||
         !condition_read(call, "key", &query->key) || !condition_read(call, "text", &query->text) ||

@@ -78,8 +78,7 @@ static void get_of_broker(struct admin_call *call) {
 }
 
 static void get_of_namespace(struct admin_call *call) {
-    const char *name = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                      admin_param(call, "namespace"));
+    const char *name = admin_namespace(call);
     history_begin(call, TREND_OF_NAMESPACE, rt_bytes_of(name));
 }
 

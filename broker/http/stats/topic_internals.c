@@ -257,20 +257,17 @@ static void internals_merge(struct topic_call *self, json_t *answer) {
 static void partitions_begin(struct admin_call *call, rt_err err, topic_step *each,
                              topic_step *last) {
     struct topic_call *self = topic_call_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *record = err ? json_object() : admin_record(call);
+    json_t *record = admin_record_or_empty(call, err);
     if (!record) return;
     self->partitions =
         broker_partitions_read(err ? RT_BYTES("", 0) : call->steps.record.data).count;
-    if (!self->partitions) {
-        json_decref(record);
+    if (!self->partitions)
         return admin_refuse(call, 404, "Partitioned Topic not found: %.*s has zero partitions",
                             (int)self->name.full.size, (const char *)self->name.full.data);
-    }
     if (!json_object_get(record, "deleted")) field_bool(record, "deleted", false);
     json_object_del(record, BROKER_PARTITIONS_ADDED_FROM);
     json_object_del(record, BROKER_PARTITIONS_PREPARED);
-    self->call.result = json_pack("{s:o, s:{}}", "metadata", record, "partitions");
+    self->call.result = json_pack("{s:O, s:{}}", "metadata", record, "partitions");
     self->scope = TOPIC_NON_PERSISTENT;
     topic_run_partitions(self, each, last);
 }

@@ -71,15 +71,6 @@ static void get_location(struct admin_call *call) {
 
 // THE QUERY. Each function returns false after refusing the call.
 
-static bool number_read(struct admin_call *call, const char *name, uint64_t max, uint64_t *number) {
-    const char *text = admin_query(call, name);
-    if (!text ||
-        (broker_queue_number_parse(rt_bytes_of(text), number) && *number && *number <= max))
-        return true;
-    admin_refuse(call, 400, "%s must be a whole number from 1 to %" PRIu64, name, max);
-    return false;
-}
-
 static bool position_read(struct admin_call *call, struct broker_letters_call *letters) {
     const char *text = admin_query(call, "id"), *colon = text ? strchr(text, ':') : NULL;
     uint64_t ledger = 0, entry = 0;
@@ -116,8 +107,8 @@ static bool query_read(struct letters_call *own) {
                      "the dead letters came from");
         return false;
     }
-    return number_read(call, "count", LIST_MAX, &own->count_max) &&
-           number_read(call, "before", INT64_MAX, &letters->before_ms) &&
+    return admin_query_number(call, "count", 1, LIST_MAX, &own->count_max) &&
+           admin_query_number(call, "before", 1, INT64_MAX, &letters->before_ms) &&
            position_read(call, letters);
 }
 

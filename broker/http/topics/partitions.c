@@ -100,12 +100,10 @@ static void delete_partitions(struct admin_call *call) {
 
 // A cluster that does not replicate deletions keeps its partitions.
 static void on_options_read(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *options = err ? NULL : admin_record(call);
-    if (!err && !options) return;
+    const json_t *options = admin_record_or_empty(call, err);
+    if (!options) return;
     const bool travels =
         broker_definition_kind_is_replicated(options, BROKER_KIND_DELETIONS, false);
-    json_decref(options);
     if (!travels || offload_custody_is_denied(call->site->topics->storage->offload))
         return admin_reply_empty(call);
     struct broker_manage_request *request =

@@ -202,8 +202,7 @@ static void on_namespace_read(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_namespace(call, err);
     struct listing *self = rt_arena_zero(call->arena, 1, sizeof(*self));
     self->call = call;
-    self->space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                 admin_param(call, "namespace"));
+    self->space = admin_namespace(call);
     self->wholes.done = on_topics_listed;
     broker_survey_topic_names(call->site->service, self->space, &self->wholes);
 }

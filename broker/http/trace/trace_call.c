@@ -445,17 +445,6 @@ static void each_trace(struct topic_call *self) {
         id_find(own);
 }
 
-// Leaves `number` alone without the parameter. Returns false after refusing the call.
-static bool number_read(struct admin_call *call, const char *name, uint64_t min, uint64_t max,
-                        uint64_t *number) {
-    const char *text = admin_query(call, name);
-    if (!text ||
-        (broker_queue_number_parse(rt_bytes_of(text), number) && *number >= min && *number <= max))
-        return true;
-    admin_refuse(call, 400, "%s has to be a number from %" PRIu64 " to %" PRIu64, name, min, max);
-    return false;
-}
-
 static void get_trace(struct admin_call *call) {
     struct trace_call *own = own_of(topic_call_of(call));
     const char *id = admin_query(call, "id"), *from = admin_query(call, "from");
@@ -470,9 +459,9 @@ static void get_trace(struct admin_call *call) {
         return admin_refuse(call, 400, "A message id is LEDGER:ENTRY[:PARTITION[:BATCH_INDEX]]");
     if (from && !trace_place_parse(rt_bytes_of(from), &own->from))
         return admin_refuse(call, 400, "from has to be the value of next in an earlier answer");
-    if (!number_read(call, "since", 0, UINT64_C(1) << 53, &own->since_ms) ||
-        !number_read(call, "limit", 1, LIMIT_MAX, &own->limit) ||
-        !number_read(call, "scan", 1, SCAN_DEFAULT, &own->scan_max))
+    if (!admin_query_number(call, "since", 0, UINT64_C(1) << 53, &own->since_ms) ||
+        !admin_query_number(call, "limit", 1, LIMIT_MAX, &own->limit) ||
+        !admin_query_number(call, "scan", 1, SCAN_DEFAULT, &own->scan_max))
         return;
     own->topic.merge = answer_merge;
     topic_run(call, TOPIC_EVERY | TOPIC_CURRENT | TOPIC_IN_TURN, each_trace, reply);
