@@ -65,20 +65,6 @@ void admin_table_print(const char *const *headings, const char *const *keys, con
     rt_buf_fini(&text);
 }
 
-// Returns the exit status. `answer` is set with CLI_OK.
-static int answer_get(struct admin_session *session, struct admin_words *words, const char *method,
-                      struct rt_bytes body, json_t **answer) {
-    struct rt_buf path = {0};
-    bool is_valid = admin_text_fill(session, words->verb->body, words, &path);
-    bool is_answered = is_valid && admin_ask(session, method, (const char *)path.data, body);
-    rt_buf_fini(&path);
-    if (!is_answered) return is_valid ? CLI_FAILED : CLI_USAGE;
-    *answer = session->status == 200 ? json_loads(session->body, JSON_ALLOW_NUL, NULL) : NULL;
-    if (*answer) return CLI_OK;
-    admin_answer_show(session, method);
-    return CLI_FAILED;
-}
-
 bool admin_amqp_vhost_resolve(struct admin_session *session, struct admin_words *words,
                               struct rt_buf *space) {
     struct admin_word *word = admin_words_find(words, "namespace");
@@ -107,7 +93,7 @@ bool admin_amqp_vhost_resolve(struct admin_session *session, struct admin_words 
 int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     const struct table *table = tables;
     json_t *rows = NULL;
-    int status = answer_get(session, words, "GET", RT_BYTES("", 0), &rows);
+    int status = admin_fetch_form(session, "GET", words->verb->body, words, RT_BYTES("", 0), &rows);
     if (status) return status;
     while (strcmp(table->command, words->verb->name) != 0) table++;
     if (admin_words_has(words, "json"))
@@ -160,7 +146,8 @@ int admin_amqp_import(struct admin_session *session, struct admin_words *words) 
     int status = CLI_FAILED;
     if (admin_text_fill(session, "{filename|raw}", words, &name) &&
         pulsar_text_read(session->command, (const char *)name.data, &content))
-        status = answer_get(session, words, "POST", rt_buf_bytes(&content), &report);
+        status = admin_fetch_form(session, "POST", words->verb->body, words, rt_buf_bytes(&content),
+                                  &report);
     if (report) admin_amqp_report_print(report, admin_words_has(words, "dry-run"));
     if (session->status == 413)
         pulsar_complain(session->command,

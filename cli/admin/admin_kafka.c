@@ -64,24 +64,15 @@ static int gaps_report(const struct admin_session *session, const json_t *answer
 
 static int answer_print(struct admin_session *session, struct admin_words *words,
                         const char *method, const char *form) {
-    struct rt_buf path = {0};
-    bool is_valid = admin_text_fill(session, form, words, &path);
-    bool is_answered =
-        is_valid && admin_ask(session, method, (const char *)path.data, RT_BYTES("", 0));
-    rt_buf_fini(&path);
-    if (!is_answered) return is_valid ? CLI_FAILED : CLI_USAGE;
-    json_t *answer =
-        session->status == 200 ? json_loads(session->body, JSON_ALLOW_NUL, NULL) : NULL;
-    if (!answer) {
-        admin_answer_show(session, method);
-        return CLI_FAILED;
-    }
+    json_t *answer;
+    int status = admin_fetch_form(session, method, form, words, RT_BYTES("", 0), &answer);
+    if (status) return status;
     if (admin_words_has(words, "json"))
         admin_value_print(answer);
     else
         page_print(words->verb->name, answer);
     fflush(stdout);
-    int status = gaps_report(session, answer);
+    status = gaps_report(session, answer);
     json_decref(answer);
     return status;
 }

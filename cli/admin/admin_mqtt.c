@@ -67,7 +67,6 @@ static json_t *page_get(struct admin_session *session, const char *path, size_t 
                         json_t *former) {
     const char *after = former ? json_string_value(json_object_get(former, "next")) : "";
     struct rt_buf target = {0}, body = {0};
-    json_t *page = NULL;
     bool is_long = strlen(after) > QUERY_CURSOR_MAX;
     rt_buf_print(&target, "%s&limit=%zu%s", path, limit < PAGE_MAX ? limit : PAGE_MAX,
                  is_long ? "" : "&after=");
@@ -76,9 +75,7 @@ static json_t *page_get(struct admin_session *session, const char *path, size_t 
     else
         rt_form_encode(rt_bytes_of(after), &target);
     rt_buf_append(&target, RT_BYTES("", 1));
-    if (admin_ask(session, "GET", (const char *)target.data, rt_buf_bytes(&body)) &&
-        (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), &page, NULL)))
-        admin_answer_show(session, "GET");
+    json_t *page = admin_fetch(session, "GET", (const char *)target.data, rt_buf_bytes(&body));
     json_decref(former);
     rt_buf_fini(&target);
     rt_buf_fini(&body);

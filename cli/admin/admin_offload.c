@@ -37,10 +37,7 @@ static bool stats_read(struct admin_session *session, struct admin_words *words,
     rt_buf_append(&text, RT_BYTES("", 1));
     *size = strtoll((const char *)text.data, NULL, 10);
     if (err) pulsar_complain(session->command, "%s", why.text);
-    if (!err && admin_ask(session, "GET", (const char *)path.data, RT_BYTES("", 0))) {
-        if (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), stats, &why))
-            admin_answer_show(session, "GET");
-    }
+    if (!err) *stats = admin_fetch(session, "GET", (const char *)path.data, RT_BYTES("", 0));
     rt_buf_fini(&path);
     rt_buf_fini(&text);
     return *stats != NULL;

@@ -45,18 +45,11 @@ static void object_show(const json_t *object, bool shows_all, struct totals *tot
 static json_t *page_fetch(struct admin_session *session, const char *method, const char *path,
                           const char *after) {
     struct rt_buf text = {0};
-    struct rt_why why = {{0}};
-    json_t *page = NULL;
     rt_buf_print(&text, "%s%s", path, after ? "&after=" : "");
     if (after) broker_name_encode(rt_bytes_of(after), &text);
     rt_buf_append(&text, RT_BYTES("", 1));
-    bool is_answered = admin_ask(session, method, (const char *)text.data, RT_BYTES("", 0));
+    json_t *page = admin_fetch(session, method, (const char *)text.data, RT_BYTES("", 0));
     rt_buf_fini(&text);
-    if (!is_answered) return NULL;
-    if (session->status != 200)
-        admin_answer_show(session, method);
-    else if (rt_json_parse(rt_bytes_of(session->body), &page, &why))
-        pulsar_complain(session->command, "the broker's answer is no JSON: %s", why.text);
     return page;
 }
 

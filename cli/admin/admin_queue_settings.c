@@ -92,13 +92,10 @@ static json_t *properties_get(const struct place *place, enum level level) {
 static bool change_send(const struct place *place, const char *method, const char *suffix,
                         const char *key, const json_t *body) {
     struct admin_session *session = place->session;
-    struct rt_buf path = {0}, text = {0};
+    struct rt_buf path = {0};
     rt_buf_print(&path, "%s%s%s%c", (const char *)place->paths[place->own].data, suffix, key, 0);
-    if (body) rt_json_print(body, &text);
-    bool is_done = admin_ask(session, method, (const char *)path.data, rt_buf_bytes(&text)) &&
-                   (session->status < 300 || admin_answer_show(session, method) == CLI_OK);
+    bool is_done = admin_submit(session, method, (const char *)path.data, body);
     rt_buf_fini(&path);
-    rt_buf_fini(&text);
     return is_done;
 }
 

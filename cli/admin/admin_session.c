@@ -254,6 +254,36 @@ void admin_ask_each(struct admin_session *session, const char *method, const cha
     }
 }
 
+json_t *admin_fetch(struct admin_session *session, const char *method, const char *path,
+                    struct rt_bytes body) {
+    json_t *answer = NULL;
+    if (!admin_ask(session, method, path, body)) return NULL;
+    if (session->status < 300 &&
+        !rt_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
+        return answer ? answer : json_null();
+    admin_answer_show(session, method);
+    return NULL;
+}
+
+bool admin_submit(struct admin_session *session, const char *method, const char *path,
+                  const json_t *body) {
+    struct rt_buf text = {0};
+    if (body) rt_json_print(body, &text);
+    const bool is_answered = admin_ask(session, method, path, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    if (is_answered && session->status >= 300) admin_answer_show(session, method);
+    return is_answered && session->status < 300;
+}
+
+int admin_fetch_form(struct admin_session *session, const char *method, const char *form,
+                     struct admin_words *words, struct rt_bytes body, json_t **answer) {
+    struct rt_buf path = {0};
+    const bool is_valid = admin_text_fill(session, form, words, &path);
+    *answer = is_valid ? admin_fetch(session, method, (const char *)path.data, body) : NULL;
+    rt_buf_fini(&path);
+    return *answer ? CLI_OK : is_valid ? CLI_FAILED : CLI_USAGE;
+}
+
 json_t *admin_get(struct admin_session *session, const char *path, bool complains) {
     struct rt_why why;
     json_t *value = NULL;

@@ -95,6 +95,17 @@ void admin_answer_header(const struct admin_session *session, const char *name, 
                          size_t size);
 // Prints the last response, or its error to stderr. Returns the exit status.
 int admin_answer_show(const struct admin_session *session, const char *method);
+// These are admin_ask for the usual kinds of requests, and print every error. admin_fetch returns
+// the answer's JSON, json_null() if it is empty, or NULL after an error.
+json_t *admin_fetch(struct admin_session *session, const char *method, const char *path,
+                    struct rt_bytes body);
+// Returns whether the broker has accepted the change. `body` is borrowed, and may be NULL.
+bool admin_submit(struct admin_session *session, const char *method, const char *path,
+                  const json_t *body);
+// Like admin_fetch, for a path that is a template of admin_text_fill. Returns an exit status, and
+// sets `answer` with CLI_OK.
+int admin_fetch_form(struct admin_session *session, const char *method, const char *form,
+                     struct admin_words *words, struct rt_bytes body, json_t **answer);
 // Sends a GET request and parses the answer. Returns NULL after an error, which is printed if
 // `complains`.
 json_t *admin_get(struct admin_session *session, const char *path, bool complains);

@@ -30,14 +30,9 @@ static void names_join(const json_t *list, struct rt_buf *names) {
 // tenant and `member` is the list in it.
 static bool list_fill(struct admin_session *session, const char *path, const char *member,
                       struct admin_word *word, struct rt_buf *names) {
-    struct rt_why why = {{0}};
-    json_t *answer = NULL;
     if (!word || word->is_given) return true;
-    if (!admin_ask(session, "GET", path, RT_BYTES("", 0))) return false;
-    if (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), &answer, &why)) {
-        admin_answer_show(session, "GET");
-        return false;
-    }
+    json_t *answer = admin_fetch(session, "GET", path, RT_BYTES("", 0));
+    if (!answer) return false;
     names_join(json_is_array(answer) ? answer : json_object_get(answer, member), names);
     json_decref(answer);
     word->value = rt_buf_bytes(names);

@@ -60,7 +60,6 @@ static void screen_print(const char *url, const struct health_facts *facts,
 // Returns whether the reports are acknowledged; otherwise an error was printed.
 static bool damage_acknowledge(struct admin_session *session, const json_t *damage) {
     const json_t *reports = json_object_get(damage, "reports");
-    struct rt_buf text = {0};
     if (!reports) {
         pulsar_complain(command_name,
                         "nothing was acknowledged: the broker gave no damage reports");
@@ -71,12 +70,9 @@ static bool damage_acknowledge(struct admin_session *session, const json_t *dama
         json_array_append(ids, json_object_get(json_array_get(reports, i), "id"));
     json_t *body =
         json_pack("{s:o, s:O?}", "ids", ids, "omitted", json_object_get(damage, "omitted"));
-    rt_json_print(body, &text);
-    bool is_done = admin_ask(session, "POST", "bookies/damage/acknowledge", rt_buf_bytes(&text));
-    if (is_done && session->status >= 300) is_done = admin_answer_show(session, "POST") == CLI_OK;
+    bool is_done = admin_submit(session, "POST", "bookies/damage/acknowledge", body);
     if (is_done) fprintf(stderr, "damage reports acknowledged: %zu\n", json_array_size(reports));
     json_decref(body);
-    rt_buf_fini(&text);
     return is_done;
 }
 
@@ -85,8 +81,7 @@ static bool broker_forget(struct admin_session *session, const char *id) {
     rt_buf_print(&path, HEALTH_ABSENT_PATH "/");
     broker_name_encode(rt_bytes_of(id), &path);
     rt_buf_append(&path, RT_BYTES("", 1));
-    bool is_done = admin_ask(session, "DELETE", (const char *)path.data, RT_BYTES("", 0));
-    if (is_done && session->status >= 300) is_done = admin_answer_show(session, "DELETE") == CLI_OK;
+    bool is_done = admin_submit(session, "DELETE", (const char *)path.data, NULL);
     rt_buf_fini(&path);
     return is_done;
 }

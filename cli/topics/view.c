@@ -172,15 +172,8 @@ const char *view_failure(struct view *view, const struct admin_request *request)
 }
 
 json_t *view_ask(struct view *view, const char *method, const char *path, json_t *body) {
-    struct admin_session *session = &view->session;
-    json_t *answer = NULL;
-    if (body) return users_send(session, method, path, body);
-    if (!admin_ask(session, method, path, RT_BYTES("", 0))) return NULL;
-    if (session->status < 300 &&
-        !rt_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
-        return answer ? answer : json_null();
-    admin_answer_show(session, method);
-    return NULL;
+    if (body) return users_send(&view->session, method, path, body);
+    return admin_fetch(&view->session, method, path, RT_BYTES("", 0));
 }
 
 bool view_change(struct view *view, const char *method, const char *path, json_t *body) {

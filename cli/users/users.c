@@ -51,20 +51,15 @@ const char *users_space_path(struct admin_session *session, struct rt_arena *are
 json_t *users_send(struct admin_session *session, const char *method, const char *path,
                    json_t *body) {
     struct rt_buf text = {0};
-    json_t *answer = NULL;
     if (!body) {
         pulsar_complain(session->command, "an argument is not text in UTF-8");
         return NULL;
     }
     rt_json_print(body, &text);
     json_decref(body);
-    bool is_answered = admin_ask(session, method, path, rt_buf_bytes(&text));
+    json_t *answer = admin_fetch(session, method, path, rt_buf_bytes(&text));
     rt_buf_fini(&text);
-    if (!is_answered) return NULL;
-    if (session->status < 300 && !rt_json_parse(rt_bytes_of(session->body), &answer, NULL))
-        return answer ? answer : json_null();
-    admin_answer_show(session, method);
-    return NULL;
+    return answer;
 }
 
 struct sorted {
