@@ -8,6 +8,7 @@
 #include "cli/messages/transaction_run.h"
 #include "cli/shared/pulsar_run.h"
 #include "proto/pulsar/pulsar_commands.h"
+#include "runtime/array.h"
 #include "runtime/host.h"
 #include "runtime/text_file.h"
 
@@ -170,10 +171,8 @@ struct produce {
 // READING THE MESSAGES
 
 static void body_add(struct produce *produce, struct rt_bytes body, size_t *room) {
-    if (produce->body_count == *room) {
-        *room = *room ? 2 * *room : 16;
-        produce->bodies = rt_realloc(produce->bodies, *room * sizeof(produce->bodies[0]));
-    }
+    produce->bodies =
+        rt_array_grow(produce->bodies, produce->body_count, room, sizeof(*produce->bodies));
     produce->bodies[produce->body_count++] = rt_arena_copy(&produce->arena, body);
 }
 

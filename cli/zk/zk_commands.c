@@ -6,6 +6,7 @@
 
 #include "cli/shared/command.h"
 #include "cli/zk/zk_print.h"
+#include "runtime/array.h"
 
 // ERROR MESSAGES
 
@@ -98,10 +99,7 @@ struct subtree {
 };
 
 static void subtree_add(struct subtree *tree, const char *parent, struct rt_bytes name) {
-    if (tree->count == tree->capacity) {
-        tree->capacity = tree->capacity ? tree->capacity * 2 : 64;
-        tree->paths = rt_realloc(tree->paths, tree->capacity * sizeof(tree->paths[0]));
-    }
+    tree->paths = rt_array_grow(tree->paths, tree->count, &tree->capacity, sizeof(*tree->paths));
     size_t parent_size = strcmp(parent, "/") == 0 ? 0 : strlen(parent);
     size_t size = parent_size + (name.size > 0 ? name.size + 1 : 0);
     char *path = rt_alloc(size + 2);

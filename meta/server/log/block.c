@@ -1,4 +1,5 @@
 #include "meta/server/log/log_internal.h"
+#include "runtime/array.h"
 
 static void block_release(struct raft_payload *payload) {
     struct meta_log_block *block = rt_container_of(payload, struct meta_log_block, payload);
@@ -14,10 +15,8 @@ struct meta_log_block *meta_log_block_new(void) {
 }
 
 void meta_log_block_add(struct meta_log_block *block, const struct raft_entry *entry) {
-    if (block->count == block->capacity) {
-        block->capacity = block->capacity ? 2 * block->capacity : 64;
-        block->entries = rt_realloc(block->entries, block->capacity * sizeof(*block->entries));
-    }
+    block->entries =
+        rt_array_grow(block->entries, block->count, &block->capacity, sizeof(*block->entries));
     struct raft_entry *kept = &block->entries[block->count++];
     *kept = *entry;
     kept->payload = &block->payload;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "meta/server/log/log_internal.h"
+#include "runtime/array.h"
 
 enum { MARK_DISTANCE = 32 << 10 };  // a read skips at most this much data
 
@@ -39,11 +40,8 @@ void meta_log_segment_free(struct meta_log_segment *segment) {
 void meta_log_segment_mark(struct meta_log_segment *segment, uint64_t index, uint64_t offset) {
     size_t count = segment->mark_count;
     if (count && offset - segment->marks[count - 1].offset < MARK_DISTANCE) return;
-    if (count == segment->mark_capacity) {
-        segment->mark_capacity = count ? 2 * count : 8;
-        segment->marks =
-            rt_realloc(segment->marks, segment->mark_capacity * sizeof(*segment->marks));
-    }
+    segment->marks =
+        rt_array_grow(segment->marks, count, &segment->mark_capacity, sizeof(*segment->marks));
     segment->marks[segment->mark_count++] = (struct meta_log_mark){index, offset};
 }
 

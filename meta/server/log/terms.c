@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "meta/server/log/log_internal.h"
+#include "runtime/array.h"
 
 uint64_t meta_log_term_at(const struct meta_log *log, uint64_t index) {
     size_t low = 0, high = log->term_count;
@@ -19,10 +20,8 @@ uint64_t meta_log_term_at(const struct meta_log *log, uint64_t index) {
 
 void meta_log_term_push(struct meta_log *log, struct raft_position at) {
     if (log->term_count && log->terms[log->term_count - 1].term == at.term) return;
-    if (log->term_count == log->term_capacity) {
-        log->term_capacity = log->term_capacity ? 2 * log->term_capacity : 16;
-        log->terms = rt_realloc(log->terms, log->term_capacity * sizeof(*log->terms));
-    }
+    log->terms =
+        rt_array_grow(log->terms, log->term_count, &log->term_capacity, sizeof(*log->terms));
     log->terms[log->term_count++] = (struct meta_log_term){at.index, at.term};
 }
 

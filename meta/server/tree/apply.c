@@ -4,6 +4,7 @@
 
 #include "meta/server/tree/apply_internal.h"
 #include "meta/server/tree/store_internal.h"
+#include "runtime/array.h"
 #include "runtime/mem.h"
 
 static bool is_create(const struct proto_zk_op *op) {
@@ -109,10 +110,8 @@ struct ephemerals {
 
 static bool ephemeral_each(struct meta_scan *scan, struct rt_bytes path) {
     struct ephemerals *found = rt_container_of(scan, struct ephemerals, scan);
-    if (found->count == found->capacity) {
-        found->capacity = found->capacity ? found->capacity * 2 : 16;
-        found->paths = rt_realloc(found->paths, found->capacity * sizeof(*found->paths));
-    }
+    found->paths =
+        rt_array_grow(found->paths, found->count, &found->capacity, sizeof(*found->paths));
     found->paths[found->count++] = rt_arena_copy(found->arena, path);
     return true;
 }

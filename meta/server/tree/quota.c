@@ -12,6 +12,7 @@
 #include "meta/server/tree/apply_internal.h"
 #include "meta/server/tree/store_internal.h"
 #include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/array.h"
 #include "runtime/mem.h"
 #include "runtime/text/suffix.h"
 
@@ -144,10 +145,8 @@ struct subtree {
 };
 
 static void path_add(struct subtree *subtree, struct rt_bytes path) {
-    if (subtree->count == subtree->capacity) {
-        subtree->capacity = subtree->capacity ? subtree->capacity * 2 : 64;
-        subtree->paths = rt_realloc(subtree->paths, subtree->capacity * sizeof(*subtree->paths));
-    }
+    subtree->paths =
+        rt_array_grow(subtree->paths, subtree->count, &subtree->capacity, sizeof(*subtree->paths));
     subtree->paths[subtree->count++] = path;
 }
 

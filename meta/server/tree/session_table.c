@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/array.h"
 #include "runtime/mem.h"
 
 enum { SESSION_VERSION = 1 };
@@ -64,10 +65,8 @@ struct meta_session_entry *meta_session_table_next(const struct meta_session_tab
 }
 
 static struct meta_session_block *block_insert(struct meta_session_table *table, size_t at) {
-    if (table->block_count == table->block_capacity) {
-        table->block_capacity = table->block_capacity ? 2 * table->block_capacity : 4;
-        table->blocks = rt_realloc(table->blocks, table->block_capacity * sizeof(table->blocks[0]));
-    }
+    table->blocks = rt_array_grow(table->blocks, table->block_count, &table->block_capacity,
+                                  sizeof(*table->blocks));
     struct meta_session_block **to = &table->blocks[at];
     memmove(to + 1, to, (table->block_count - at) * sizeof(*to));
     *to = rt_alloc(sizeof(**to));

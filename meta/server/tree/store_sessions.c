@@ -3,15 +3,13 @@
 
 #include "meta/server/tree/state_digest.h"
 #include "meta/server/tree/store_internal.h"
+#include "runtime/array.h"
 #include "runtime/mem.h"
 
 // An id can be listed twice after a removal; the same state is then written twice.
 static void dirty_add(struct meta_store *store, uint64_t id) {
-    if (store->dirty_session_count == store->dirty_session_capacity) {
-        size_t capacity = store->dirty_session_capacity ? 2 * store->dirty_session_capacity : 64;
-        store->dirty_sessions = rt_realloc(store->dirty_sessions, capacity * sizeof(uint64_t));
-        store->dirty_session_capacity = capacity;
-    }
+    store->dirty_sessions = rt_array_grow(store->dirty_sessions, store->dirty_session_count,
+                                          &store->dirty_session_capacity, sizeof(uint64_t));
     store->dirty_sessions[store->dirty_session_count++] = id;
     store->is_changed = true;
 }

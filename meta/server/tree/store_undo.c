@@ -3,15 +3,13 @@
 #include <assert.h>
 
 #include "meta/server/tree/store_internal.h"
+#include "runtime/array.h"
 #include "runtime/mem.h"
 
 enum { IMAGES_KEPT = 1024 };  // capacity that is kept after a mark
 
 static struct meta_undo_image *image_add(struct meta_undo *undo) {
-    if (undo->count == undo->capacity) {
-        undo->capacity = undo->capacity ? 2 * undo->capacity : 16;
-        undo->images = rt_realloc(undo->images, undo->capacity * sizeof(undo->images[0]));
-    }
+    undo->images = rt_array_grow(undo->images, undo->count, &undo->capacity, sizeof(*undo->images));
     return &undo->images[undo->count++];
 }
 
