@@ -1,6 +1,7 @@
 // Answers that pulsar-admin does not print as JSON. tests/interop/admin_answers.py compares them.
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/names/topic.h"
@@ -253,4 +254,37 @@ bool admin_answer_show_as(const struct admin_session *session, const char *group
     if (!is_list) forms[i].show(value);
     json_decref(value);
     return !is_list;
+}
+
+// SORTING
+
+struct sorted {
+    double number;
+    const char *first, *second;
+    json_t *item;
+};
+
+static int sorted_compare(const void *a, const void *b) {
+    const struct sorted *x = a, *y = b;
+    if (x->number != y->number) return x->number < y->number ? 1 : -1;
+    const int order = strcmp(x->first, y->first);
+    return order ? order : strcmp(x->second, y->second);
+}
+
+json_t *admin_sorted(json_t *items, const char *number, const char *first, const char *second) {
+    const size_t count = json_array_size(items) + json_object_size(items);
+    struct sorted *rows = rt_alloc_zero(count + 1, sizeof(*rows));
+    void *at = json_object_iter(items);
+    json_t *sorted = json_array();
+    for (size_t i = 0; i < count; i++) {
+        json_t *item = at ? json_object_iter_value(at) : json_array_get(items, i);
+        rows[i] =
+            (struct sorted){number ? json_number_value(json_object_get(item, number)) : 0,
+                            rt_json_text_of(item, first), rt_json_text_of(item, second), item};
+        at = json_object_iter_next(items, at);
+    }
+    qsort(rows, count, sizeof(*rows), sorted_compare);
+    for (size_t i = 0; i < count; i++) json_array_append(sorted, rows[i].item);
+    rt_free(rows);
+    return sorted;
 }

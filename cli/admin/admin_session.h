@@ -124,6 +124,9 @@ void admin_get_all(struct admin_session *session, struct admin_request *requests
 // Further requests go to this broker, "http://host:port".
 void admin_session_move(struct admin_session *session, const char *url);
 
+// Returns the values of an object or array in a new array: the largest `number` first unless that
+// is NULL, then by the texts `first` and `second`.
+json_t *admin_sorted(json_t *items, const char *number, const char *first, const char *second);
 // Prints as pulsar-admin does: texts as they are, everything else as JSON in Jackson's layout.
 void admin_value_print(const json_t *value);
 

@@ -1,8 +1,8 @@
 #include "cli/region/status_view.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "cli/admin/admin_session.h"
 #include "runtime/arena.h"
 #include "runtime/escape.h"
 #include "runtime/json/json.h"
@@ -13,20 +13,9 @@
 
 enum { COLUMNS = 5 };
 
-static int name_compare(const void *one, const void *other) {
-    return strcmp(rt_json_text_of(*(json_t *const *)one, "name"),
-                  rt_json_text_of(*(json_t *const *)other, "name"));
-}
-
 void region_status_sort(json_t *status) {
-    json_t *spaces = json_object_get(status, "namespaces"), *sorted = json_array();
-    size_t count = json_array_size(spaces);
-    json_t **items = rt_alloc_zero(count + 1, sizeof(json_t *));
-    for (size_t i = 0; i < count; i++) items[i] = json_array_get(spaces, i);
-    qsort(items, count, sizeof(json_t *), name_compare);
-    for (size_t i = 0; i < count; i++) json_array_append(sorted, items[i]);
-    json_object_set_new(status, "namespaces", sorted);
-    rt_free(items);
+    json_t *spaces = json_object_get(status, "namespaces");
+    json_object_set_new(status, "namespaces", admin_sorted(spaces, NULL, "name", "name"));
 }
 
 static void list_print(const json_t *list, struct rt_buf *out) {

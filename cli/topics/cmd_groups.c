@@ -16,7 +16,7 @@ static int groups_list(struct view *view) {
     json_t *groups = groups_fetch(view, true);
     if (!groups) return CLI_FAILED;
     json_t *sorted =
-        view->flags.sort ? view_sorted(groups, "lag", "name", "namespace") : json_incref(groups);
+        view->flags.sort ? admin_sorted(groups, "lag", "name", "namespace") : json_incref(groups);
     for (size_t i = 0; i < json_array_size(sorted); i++)
         json_object_del(json_array_get(sorted, i), "cursors");
     if (view->flags.is_json)

@@ -42,7 +42,7 @@ static json_t *holders_of(const json_t *topic, json_t *groups) {
         if (json_object_get(details, "retentionMs")) retaining = details;
         keeps_unclaimed |= json_object_get(details, "keepsUnclaimed") != NULL;
     }
-    json_t *sorted = view_sorted(holders, "bytes", "name", "kind");
+    json_t *sorted = admin_sorted(holders, "bytes", "name", "kind");
     if (retaining)
         json_array_append_new(sorted,
                               json_pack("{s:s, s:I, s:I}", "kind", "retention", "limitMs",
@@ -157,7 +157,7 @@ static int topics_list(struct view *view) {
     const json_t *topic;
     const char *full;
     json_object_foreach(survey.topics, full, topic) json_array_append_new(rows, row_of(topic));
-    json_t *sorted = view_sorted(rows, sorted_by[view->flags.sort], "topic", "topic");
+    json_t *sorted = admin_sorted(rows, sorted_by[view->flags.sort], "topic", "topic");
     if (is_taken && view->flags.is_json)
         view_json_print(view, json_pack("{s:O}", "topics", sorted));
     else if (is_taken)
@@ -180,7 +180,7 @@ static json_t *partitions_of(const json_t *topic) {
         json_array_append_new(rows, row);
         json_decref(alone);
     }
-    json_t *sorted = view_sorted(rows, "order", "topic", "topic");
+    json_t *sorted = admin_sorted(rows, "order", "topic", "topic");
     for (size_t i = 0; i < json_array_size(sorted); i++)
         json_object_del(json_array_get(sorted, i), "order");
     json_decref(rows);

@@ -210,7 +210,7 @@ static void group_sum_up(json_t *group, const json_t *doubts) {
 
 json_t *groups_of(struct view *view, const struct survey *survey) {
     json_t *groups = json_object(), *doubts = json_object(), *group, *topic;
-    json_t *topics = view_sorted(survey->topics, NULL, "topic", "topic");
+    json_t *topics = admin_sorted(survey->topics, NULL, "topic", "topic");
     const char *key;
     void *next;
     size_t i = 0;
@@ -228,7 +228,7 @@ json_t *groups_of(struct view *view, const struct survey *survey) {
             (survey->topic && !json_array_size(json_object_get(group, "topics"))))
             json_object_del(groups, key);
     }
-    json_t *sorted = view_sorted(groups, NULL, "name", "key");
+    json_t *sorted = admin_sorted(groups, NULL, "name", "key");
     json_array_foreach(sorted, i, group) json_object_del(group, "key");
     json_decref(groups);
     json_decref(doubts);

@@ -287,7 +287,7 @@ static int topics_delete(struct view *view) {
     json_t *chosen = json_object();
     int status =
         view->flags.is_pattern ? matching_choose(view, chosen) : named_choose(view, chosen);
-    json_t *sorted = view_sorted(chosen, NULL, "topic", "topic");
+    json_t *sorted = admin_sorted(chosen, NULL, "topic", "topic");
     if (!status) status = chosen_delete(view, sorted);
     json_decref(sorted);
     json_decref(chosen);

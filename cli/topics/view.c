@@ -233,37 +233,6 @@ void view_json_print(struct view *view, json_t *object) {
     json_decref(object);
 }
 
-struct sorted {
-    double number;
-    const char *first, *second;
-    json_t *item;
-};
-
-static int sorted_compare(const void *a, const void *b) {
-    const struct sorted *x = a, *y = b;
-    if (x->number != y->number) return x->number < y->number ? 1 : -1;
-    const int order = strcmp(x->first, y->first);
-    return order ? order : strcmp(x->second, y->second);
-}
-
-json_t *view_sorted(json_t *items, const char *number, const char *first, const char *second) {
-    const size_t count = json_array_size(items) + json_object_size(items);
-    struct sorted *rows = rt_alloc_zero(count + 1, sizeof(*rows));
-    void *at = json_object_iter(items);
-    json_t *sorted = json_array();
-    for (size_t i = 0; i < count; i++) {
-        json_t *item = at ? json_object_iter_value(at) : json_array_get(items, i);
-        rows[i] =
-            (struct sorted){number ? json_number_value(json_object_get(item, number)) : 0,
-                            rt_json_text_of(item, first), rt_json_text_of(item, second), item};
-        at = json_object_iter_next(items, at);
-    }
-    qsort(rows, count, sizeof(*rows), sorted_compare);
-    for (size_t i = 0; i < count; i++) json_array_append(sorted, rows[i].item);
-    rt_free(rows);
-    return sorted;
-}
-
 void view_report(const char *done, const char *name) {
     printf("%s ", done);
     rt_terminal_print_inline(stdout, rt_bytes_of(name));

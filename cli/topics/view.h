@@ -92,9 +92,6 @@ void view_table_print(const char *const *headings, json_t *rows);
 json_t *view_row(json_t *const *cells, size_t count);
 // Adds `unknown`, prints the object, and releases it.
 void view_json_print(struct view *view, json_t *object);
-// Returns the values of an object or array in a new array: the largest `number` first unless that
-// is NULL, then by the texts `first` and `second`.
-json_t *view_sorted(json_t *items, const char *number, const char *first, const char *second);
 void view_report(const char *done, const char *name);  // prints the two in a line
 
 #endif

@@ -1,7 +1,6 @@
 #include "cli/users/users.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "cli/shared/pulsar_run.h"
 
@@ -62,28 +61,6 @@ json_t *users_send(struct admin_session *session, const char *method, const char
     return answer;
 }
 
-struct sorted {
-    const char *key;
-    json_t *item;
-};
-
-static int sorted_compare(const void *a, const void *b) {
-    return strcmp(((const struct sorted *)a)->key, ((const struct sorted *)b)->key);
-}
-
-static json_t *list_sort(json_t *list, const char *key, struct rt_arena *arena) {
-    size_t count = json_array_size(list), i;
-    struct sorted *rows = rt_arena_zero(arena, count + 1, sizeof(*rows));
-    json_t *sorted = json_array(), *item;
-    json_array_foreach(list, i, item) {
-        const char *text = json_string_value(json_object_get(item, key));
-        rows[i] = (struct sorted){text ? text : "", item};
-    }
-    qsort(rows, count, sizeof(*rows), sorted_compare);
-    for (i = 0; i < count; i++) json_array_append(sorted, rows[i].item);
-    return sorted;
-}
-
 json_t *users_list(struct admin_session *session, struct rt_arena *arena, const char *path,
                    const char *member, const char *key) {
     json_t *all = json_array(), *page = NULL;
@@ -94,7 +71,7 @@ json_t *users_list(struct admin_session *session, struct rt_arena *arena, const 
         json_array_extend(all, json_object_get(page, member));
         json_decref(page);
     }
-    json_t *sorted = page ? list_sort(all, key, arena) : NULL;
+    json_t *sorted = page ? admin_sorted(all, NULL, key, key) : NULL;
     json_decref(all);
     return sorted;
 }
