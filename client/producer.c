@@ -234,13 +234,9 @@ static void partitions_again(struct rt_timer *timer) {
                              partitions_known);
 }
 
-static const char *text_copy(struct rt_arena *arena, const char *text) {
-    return text ? rt_arena_text(arena, rt_bytes_of(text)) : NULL;
-}
-
 static void options_complete(struct client_producer_options *options, struct rt_arena *arena) {
-    options->name = text_copy(arena, options->name);
-    options->initial_subscription = text_copy(arena, options->initial_subscription);
+    options->name = rt_arena_optional_text(arena, options->name);
+    options->initial_subscription = rt_arena_optional_text(arena, options->initial_subscription);
     options->properties =
         client_properties_copy(arena, options->properties, options->properties_count);
     options->schema = client_schema_copy(arena, options->schema);

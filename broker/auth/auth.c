@@ -37,10 +37,6 @@ struct broker_auth {
     unsigned loop_count;
 };
 
-static bool list_has(const char *list, const char *wanted) {
-    return rt_comma_list_has(list, rt_bytes_of(wanted));
-}
-
 // OPENING
 
 static rt_err rules_parse(struct rt_bytes principal, const json_t *json, struct rt_arena *arena,
@@ -295,7 +291,7 @@ struct broker_known_users *broker_auth_known_users(const struct broker_auth *aut
 
 // Returns the role, or one of the list, that is among the configured ones. It is empty if none is.
 static struct rt_bytes role_among(const char *configured, const char *role, const char *list) {
-    if (role && list_has(configured, role)) return rt_bytes_of(role);
+    if (role && rt_comma_list_has(configured, rt_bytes_of(role))) return rt_bytes_of(role);
     for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
         if (rt_comma_list_has(configured, item)) return item;
     }
@@ -354,7 +350,7 @@ bool broker_auth_may_replicate(const struct broker_auth *auth, const char *role,
 }
 
 bool broker_auth_is_proxy(const struct broker_auth *auth, const char *role) {
-    return role && list_has(auth->config->proxy_roles, role);
+    return role && rt_comma_list_has(auth->config->proxy_roles, rt_bytes_of(role));
 }
 
 bool broker_auth_is_websocket(struct rt_bytes original) {

@@ -50,12 +50,8 @@ struct parts {
 
 // Returns 0 for a text that is not a number of up to nine digits.
 static uint32_t number_parse(struct rt_bytes text) {
-    uint32_t number = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (i == 9 || text.data[i] < '0' || text.data[i] > '9') return 0;
-        number = number * 10 + (uint32_t)(text.data[i] - '0');
-    }
-    return number;
+    int64_t number;
+    return text.size <= 9 && proto_decimal_read(text, &number) && number > 0 ? (uint32_t)number : 0;
 }
 
 static bool is_crypt_text(struct rt_bytes text, size_t size_min, size_t size_max) {

@@ -15,6 +15,7 @@
 #include "broker/storage/log/pages/pages.h"
 #include "broker/topic/queue_topic.h"
 #include "cli/users/users.h"
+#include "cli/zk/zk_print.h"
 #include "proto/pulsar/schema_records.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
@@ -172,14 +173,6 @@ static rt_err partitions_read(struct run *run) {
 
 // REQUESTS
 
-static json_t *base64_of(struct rt_bytes bytes) {
-    struct rt_buf text = {0};
-    rt_base64_encode(bytes, false, &text);
-    json_t *value = rt_json_text(rt_buf_bytes(&text));
-    rt_buf_fini(&text);
-    return value;
-}
-
 // Takes ownership of `body`. `answer` may be NULL.
 static rt_err ask(struct run *run, const struct part *part, const char *route, json_t *body,
                   json_t **answer) {
@@ -210,7 +203,7 @@ static json_t *record_request(const struct part *part, const char *kind, const c
     return json_pack("{s:I, s:I, s:s, s:s, s:o}", "version",
                      (json_int_t)claim_number(part, "version"), "zxid",
                      (json_int_t)claim_number(part, "zxid"), "kind", kind, "name", name, "data",
-                     base64_of(data));
+                     zk_json_base64(data));
 }
 
 static rt_err record_put(struct run *run, const struct part *part, const char *kind,
@@ -252,7 +245,7 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
                              placement.isolation, "ledger", (json_int_t)*id, "entries",
                              (json_int_t)backup_ledger_entries(&ledger), "version",
                              (json_int_t)claim_number(part, "version"), "note",
-                             base64_of(rt_buf_bytes(&note)), "ids", ids);
+                             zk_json_base64(rt_buf_bytes(&note)), "ids", ids);
     rt_buf_fini(&note);
     rt_err err = ask(run, part, "restoreLedger", body, &answer);
     *id = json_integer_value(json_object_get(answer, "ledger"));

@@ -129,14 +129,6 @@ rt_err keeper_secret_fill(struct keeper_api *api, const char *space, const char 
     return err;
 }
 
-json_t *keeper_secret_value(struct rt_bytes content) {
-    struct rt_buf text = {0};
-    rt_base64_encode(content, false, &text);
-    json_t *value = json_stringn(text.size ? (const char *)text.data : "", text.size);
-    rt_buf_fini(&text);
-    return value;
-}
-
 // METADATA SERVERS
 
 rt_err keeper_metadata_call(struct keeper_api *api, const char *server, const char *token_file,

@@ -34,8 +34,6 @@ rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *p
 // the data that the secret has now, and the caller releases it. Values are in Base64.
 rt_err keeper_secret_fill(struct keeper_api *api, const char *space, const char *name, json_t *data,
                           json_t **kept, struct rt_why *why);
-// Returns a new value for the data of a secret.
-json_t *keeper_secret_value(struct rt_bytes content);
 
 // Sends a request to a metadata server at host:port, with the token in `token_file`, or none if
 // that is "". `status` gets the HTTP status.

@@ -7,7 +7,7 @@
 // was meant for its standby must not look like a success.
 static bool is_ordinary_primary(const json_t *status) {
     return standby_status_has_role(status, "primary") && !pair_is(status, "isWaiting") &&
-           (!pair_number(status, "forkMs") ||
+           (!rt_json_integer_of(status, "forkMs") ||
             standby_status_has_role(json_object_get(status, "partner"), "standby"));
 }
 
@@ -49,8 +49,9 @@ static void next_steps_print(struct region_run *run, const json_t *status) {
 // then no fork is recorded.
 static int promotion_follow(struct region_run *run, struct pair_call *state, const json_t *accepted,
                             bool was_primary) {
-    const json_int_t cut_ms = pair_number(json_object_get(accepted, "cut"), "timeMs");
-    const bool is_at_cut = !was_primary || (cut_ms && cut_ms == pair_number(accepted, "forkMs"));
+    const json_int_t cut_ms = rt_json_integer_of(json_object_get(accepted, "cut"), "timeMs");
+    const bool is_at_cut =
+        !was_primary || (cut_ms && cut_ms == rt_json_integer_of(accepted, "forkMs"));
     if (is_at_cut)
         pair_say(run, "%s at the last complete cut: everything confirmed before %s is there.",
                  was_primary ? "Promoted already" : "Promoting",
@@ -62,7 +63,7 @@ static int promotion_follow(struct region_run *run, struct pair_call *state, con
         pair_say(run,
                  "Its data are unchanged. If its standby was promoted, this cluster is fenced "
                  "as soon as the two reach each other.");
-    else if (pair_number(state->value, "forkMs") >= cut_ms)
+    else if (rt_json_integer_of(state->value, "forkMs") >= cut_ms)
         next_steps_print(run, state->value);
     else
         pair_say(run, "The former primary had handed over, so nothing is lost. Move the clients.");

@@ -38,7 +38,7 @@ static int pairing_end(struct region_run *run, struct pair_call *call) {
 // Appends a NUL.
 static void progress_describe(const struct pair_call *call, struct rt_buf *text) {
     const char *problem = call->value ? rt_json_text_of(call->value, "problem") : call->why;
-    const json_int_t behind = pair_number(call->value, "bytesBehind");
+    const json_int_t behind = rt_json_integer_of(call->value, "bytesBehind");
     rt_buf_clear(text);
     if (behind) status_size_print((double)behind, text);
     if (behind) rt_buf_print(text, " remain%s", *problem ? "; " : "");
@@ -81,7 +81,7 @@ static int seed_follow(struct region_run *run, struct pair_call *call) {
         rt_buf_fini(&progress);
         if (status) return status;
     }
-    const json_int_t time_ms = pair_number(json_object_get(call->value, "cut"), "timeMs");
+    const json_int_t time_ms = rt_json_integer_of(json_object_get(call->value, "cut"), "timeMs");
     pair_say(run, "The standby has everything that was confirmed before %s, and follows %s.",
              pair_time_text(time_ms, &run->arena), rt_json_text_of(call->value, "partnerUrl"));
     return pair_succeed(run, call->value);

@@ -57,8 +57,8 @@ static int target_find(struct switching *self) {
                     rt_json_text_of(own, "region"), rt_json_text_of(partner, "region"));
     self->target = is_named(own, to) ? &self->own : &self->partner;
     self->source = is_named(own, to) ? &self->partner : &self->own;
-    self->epoch = pair_number(self->source->value, "epoch");
-    self->fork_ms = pair_number(self->target->value, "forkMs");
+    self->epoch = rt_json_integer_of(self->source->value, "epoch");
+    self->fork_ms = rt_json_integer_of(self->target->value, "forkMs");
     return CLI_OK;
 }
 
@@ -90,7 +90,7 @@ static int order_send(struct switching *self) {
 
 static int success_print(struct switching *self) {
     const char *to = self->run->flags.to;
-    const json_int_t fork_ms = pair_number(self->target->value, "forkMs");
+    const json_int_t fork_ms = rt_json_integer_of(self->target->value, "forkMs");
     if (fork_ms != self->fork_ms)
         return FAIL(self, "%s serves, but by a promotion: it has only what was confirmed before %s",
                     to, pair_time_text(fork_ms, &self->run->arena));
@@ -111,7 +111,7 @@ static int outcome_await(struct switching *self) {
         if (is_handed_over || !pair_call_send(run, self->source)) continue;
         is_handed_over = has_role(self->source, "standby");
         if (has_role(self->source, "primary") &&
-            pair_number(self->source->value, "epoch") == self->epoch)
+            rt_json_integer_of(self->source->value, "epoch") == self->epoch)
             return FAIL(self,
                         "the switch was aborted or took too long, and was given up; %s stays "
                         "the primary",
@@ -127,7 +127,7 @@ static int outcome_await(struct switching *self) {
 
 static int primary_confirm(struct switching *self) {
     const char *to = self->run->flags.to;
-    if (self->epoch > pair_number(self->target->value, "epoch"))
+    if (self->epoch > rt_json_integer_of(self->target->value, "epoch"))
         return FAIL(self, "%s was the primary, but its standby was promoted", to);
     if (pair_is(self->target->value, "isWaiting"))
         return FAIL(self,
@@ -151,7 +151,7 @@ static int switch_perform(struct switching *self) {
     // The source may have handed over already, in response to an earlier command.
     const bool is_under_way = has_role(self->source, "standby") &&
                               (has_role(self->target, "promoting") ||
-                               self->epoch > pair_number(self->target->value, "epoch"));
+                               self->epoch > rt_json_integer_of(self->target->value, "epoch"));
     if (is_under_way) return outcome_await(self);
     if (!has_role(self->target, "standby"))
         return FAIL(self, "the role of %s is %s, and not standby", to,

@@ -75,7 +75,7 @@ void pair_roles_print(const json_t *status, struct rt_buf *out) {
     if (json_is_object(partner))
         line_print(out, "Its partner:   %s, %s, at %s, heard %.1f s ago", region_of(partner),
                    rt_json_text_of(partner, "role"), url,
-                   (double)pair_number(partner, "silentMs") / 1000);
+                   (double)rt_json_integer_of(partner, "silentMs") / 1000);
     else
         line_print(out, "Its partner:   %s%s", *url ? url : "none", *url ? ", not heard" : "");
 }
@@ -86,8 +86,8 @@ static void progress_print(const json_t *status, struct rt_buf *out) {
     if (json_is_object(cut))
         line_print(out,
                    "Last cut:      %.1f s old; the standby has all that was confirmed before %s",
-                   (double)pair_number(cut, "ageMs") / 1000,
-                   pair_time_text(pair_number(cut, "timeMs"), &arena));
+                   (double)rt_json_integer_of(cut, "ageMs") / 1000,
+                   pair_time_text(rt_json_integer_of(cut, "timeMs"), &arena));
     else
         line_print(out, "Last cut:      none");
     rt_buf_print(out, "Behind:        ");
@@ -98,7 +98,7 @@ static void progress_print(const json_t *status, struct rt_buf *out) {
 }
 
 static void gaps_print(const json_t *status, struct rt_buf *out) {
-    const json_int_t foreign = pair_number(status, "foreignLedgers");
+    const json_int_t foreign = rt_json_integer_of(status, "foreignLedgers");
     rt_buf_print(out, "\nNot protected by the standby:\n");
     if (foreign || !standby_status_has_role(status, "primary"))
         rt_buf_print(out, "  open ledgers of other programs, until they are closed");

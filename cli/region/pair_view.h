@@ -5,10 +5,8 @@
 
 #include "broker/standby/verdict.h"
 #include "cli/region/region.h"
+#include "runtime/json/members.h"
 
-static inline json_int_t pair_number(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
 static inline bool pair_is(const json_t *status, const char *key) {
     return json_is_true(json_object_get(status, key));
 }

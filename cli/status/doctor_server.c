@@ -9,15 +9,6 @@
 
 enum { LOOPS_MAX = 256 };
 
-static bool loop_value(const char *text, const char *name, unsigned loop, double *value) {
-    char start[128];
-    int size = snprintf(start, sizeof(start), "\n%s{loop=\"%u\"} ", name, loop);
-    const char *line = strstr(text, start);
-    if (!line) return false;
-    *value = strtod(line + size, NULL);
-    return true;
-}
-
 static bool plain_value(const char *text, const char *name, double *value) {
     char start[128];
     int size = snprintf(start, sizeof(start), "\n%s ", name);
@@ -25,6 +16,12 @@ static bool plain_value(const char *text, const char *name, double *value) {
     if (!line) return false;
     *value = strtod(line + size, NULL);
     return true;
+}
+
+static bool loop_value(const char *text, const char *name, unsigned loop, double *value) {
+    char series[120];
+    snprintf(series, sizeof(series), "%s{loop=\"%u\"}", name, loop);
+    return plain_value(text, series, value);
 }
 
 static bool show_loop(struct doctor *doctor, const char *text, unsigned loop) {

@@ -84,14 +84,10 @@ static void sample_print(struct rt_buf *out, const char *name, const struct rt_b
         rt_buf_print(out, "%.6f\n", value);
 }
 
-static struct rt_bytes namespace_of(const struct broker_topic *topic) {
-    return broker_name_namespace(&topic->name);
-}
-
 // TOTALS of the broker and its namespaces
 
 static void namespace_topic_count(struct space **spaces, const struct broker_topic *topic) {
-    struct rt_bytes name = namespace_of(topic);
+    struct rt_bytes name = broker_name_namespace(&topic->name);
     struct space *space = NULL;
     HASH_FIND(hh, *spaces, name.data, name.size, space);
     if (!space) {

@@ -22,10 +22,6 @@ struct totals {
     double messages_in, bytes_in, messages_out, bytes_out;
 };
 
-static struct rt_bytes space_of(const struct broker_topic *topic) {
-    return broker_name_namespace(&topic->name);
-}
-
 static void totals_add(struct totals *totals, const struct broker_topic *topic) {
     const struct broker_subscription *item = topic->subscriptions;
     uint64_t now_ns = rt_loop_now(topic->loop);
@@ -272,7 +268,7 @@ static void rows_add(struct admin_call *call) {
     if (self->count) memcpy(self->rows, before, self->count * sizeof(*before));
     for (; topic; topic = topic->hh.next) {
         struct rt_bytes full = rt_arena_copy(call->arena, topic->name.full),
-                        space = space_of(topic);
+                        space = broker_name_namespace(&topic->name);
         if (topic->state != BROKER_TOPIC_READY || !topic->log) continue;
         space.data = full.data + (space.data - topic->name.full.data);
         self->rows[self->count++] = (struct row){.space = space,

@@ -1,31 +1,21 @@
 #include "broker/http/topics/encoding.h"
 
-#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "proto/decimal.h"
 
 static rt_err refuse(struct rt_why *why, struct rt_bytes text, const char *type) {
     return rt_why_set(why, RT_EINVAL, "\"%.*s\" is no %s", (int)(text.size < 100 ? text.size : 100),
                       (const char *)text.data, type);
 }
 
-// Returns false if the text is not an integer or has more than 64 bits.
-static bool int_read(const char *digits, int64_t *value) {
-    bool is_negative = *digits == '-';
-    *value = 0;
-    for (digits += is_negative; *digits >= '0' && *digits <= '9'; digits++) {
-        int64_t digit = is_negative ? '0' - *digits : *digits - '0';
-        if (ckd_mul(value, *value, 10)) return false;
-        if (ckd_add(value, *value, digit)) return false;
-    }
-    return *digits == '\0' && digits[-1] >= '0' && digits[-1] <= '9';
-}
-
 // Writes an integer with `size` bytes in big-endian order.
 static rt_err int_encode(const char *digits, struct rt_bytes text, size_t size, struct rt_buf *out,
                          struct rt_why *why) {
     int64_t value = 0, most = (int64_t)(UINT64_MAX >> (65 - 8 * size));
-    if (!*digits || !int_read(digits, &value) || value > most || value < -most - 1)
+    if (!*digits || !proto_decimal_read(rt_bytes_of(digits), &value) || value > most ||
+        value < -most - 1)
         return refuse(why, text, "number of its schema");
     for (size_t i = size; i-- > 0;) {
         uint8_t byte = (uint8_t)((uint64_t)value >> (8 * i));

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "meta/server/log/manifest.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/log.h"
 
@@ -70,13 +71,6 @@ rt_err meta_hard_state_write_now(struct rt_file *file, const struct meta_hard_sl
     return err;
 }
 
-static char *path_of(const char *directory, const char *name) {
-    struct rt_buf path = {0};
-    rt_buf_print(&path, "%s/%s", directory, name);
-    rt_buf_append(&path, RT_BYTES("", 1));
-    return (char *)path.data;
-}
-
 // READING
 
 // Returns the newest valid copy. RT_ECORRUPT: there is none.
@@ -104,7 +98,7 @@ static rt_err slots_read(struct rt_file *file, struct meta_hard_slot *newest) {
 rt_err meta_hard_state_read_now(struct rt_machine *machine, const char *directory,
                                 struct meta_hard_slot *slot) {
     struct rt_file *file;
-    char *path = path_of(directory, "hard_state");
+    char *path = meta_path(directory, "hard_state");
     rt_err err = rt_file_open_now(machine, path, RT_FILE_READ, &file, NULL);
     rt_free(path);
     if (err) return err;
@@ -117,7 +111,7 @@ rt_err meta_hard_state_open_now(struct rt_machine *machine, const char *director
                                 struct meta_hard_slot *slot, struct rt_file **file,
                                 struct rt_why *why) {
     struct meta_hard_slot found;
-    char *path = path_of(directory, "hard_state");
+    char *path = meta_path(directory, "hard_state");
     bool exists;
     rt_err err = rt_path_exists_now(machine, path, &exists);
     if (!err && !exists) err = RT_ENOTFOUND;
@@ -147,7 +141,8 @@ free_path:
 rt_err meta_hard_state_create_now(struct rt_machine *machine, const char *directory,
                                   const struct meta_hard_slot *slot, struct rt_file **file,
                                   struct rt_why *why) {
-    char *path = path_of(directory, "hard_state"), *making = path_of(directory, "hard_state.new");
+    char *path = meta_path(directory, "hard_state"),
+         *making = meta_path(directory, "hard_state.new");
     rt_err err = rt_file_open_now(machine, making,
                                   RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING, file, why);
     if (err) goto free_paths;

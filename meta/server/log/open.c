@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "meta/server/log/log_internal.h"
+#include "runtime/text/suffix.h"
 
 enum { REPLAY_BYTES = 1 << 20, SEGMENT_BYTES_DEFAULT = 16 << 20 };
 
@@ -34,11 +35,6 @@ static struct meta_log *log_new(struct rt_machine *machine, struct rt_loop *loop
     return log;
 }
 
-static bool name_ends(const char *name, const char *ending) {
-    size_t size = strlen(name), end = strlen(ending);
-    return size >= end && strcmp(name + size - end, ending) == 0;
-}
-
 // Removes an unfinished hard_state.new and spare segment files.
 static rt_err leftovers_remove_now(struct meta_log *log, struct rt_why *why) {
     struct rt_dir_listing listing;
@@ -46,7 +42,8 @@ static rt_err leftovers_remove_now(struct meta_log *log, struct rt_why *why) {
     if (err) return err;
     for (size_t i = 0; !err && i < listing.count; i++) {
         const char *name = listing.entries[i].name;
-        if (!name_ends(name, ".spare") && strcmp(name, "hard_state.new") != 0) continue;
+        if (!rt_bytes_ends_with(rt_bytes_of(name), ".spare") && strcmp(name, "hard_state.new") != 0)
+            continue;
         struct rt_buf path = {0};
         rt_buf_print(&path, "%s/%s", log->directory, name);
         rt_buf_append(&path, RT_BYTES("", 1));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "runtime/file.h"
+#include "runtime/ip.h"
 #include "runtime/small_file.h"
 #include "runtime/text_file.h"
 
@@ -30,14 +31,7 @@ static size_t part_size(struct rt_bytes text, const char *ends) {
 }
 
 static bool port_parse(struct rt_bytes text, uint16_t *port) {
-    unsigned value = 0;
-    if (!text.size || text.size > 5) return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return false;
-        value = value * 10 + (text.data[i] - (unsigned)'0');
-    }
-    *port = (uint16_t)value;
-    return value > 0 && value <= UINT16_MAX;
+    return rt_port_parse(text, port) && *port > 0;
 }
 
 static bool host_copy(struct rt_bytes text, char host[RAFT_ADDRESS_SIZE]) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "meta/server/zk/conn.h"
+#include "runtime/text/comma_list.h"
 
 enum { IDS_MAX = 64, ID_BYTES_MAX = 16 << 10 };  // per connection; sent with every command
 
@@ -82,23 +83,11 @@ static int32_t x509_authenticate(const struct meta_conn *conn) {
     return PROTO_ZK_ERR_AUTHFAILED;
 }
 
-static bool is_listed(const char *list, struct rt_bytes name) {
-    for (const char *at = list; *at;) {
-        size_t size = strcspn(at, ",");
-        struct rt_bytes item = RT_BYTES(at, size);
-        while (item.size && item.data[0] == ' ') item = rt_bytes_skip(item, 1);
-        while (item.size && item.data[item.size - 1] == ' ') item.size--;
-        if (rt_bytes_equal(item, name)) return true;
-        at += size + (at[size] == ',');
-    }
-    return false;
-}
-
 // A client names the cluster that it expects. If this is another one the connection closes without
 // a reply, so that the client tries its next server.
 static int32_t ensemble_check(struct meta_conn *conn, struct rt_bytes name) {
     const char *names = conn->server->options.ensemble_names;
-    if (!names || !name.size || is_listed(names, name)) return PROTO_ZK_ERR_OK;
+    if (!names || !name.size || rt_comma_list_has(names, name)) return PROTO_ZK_ERR_OK;
     if (rt_log_allows(&conn->server->log_limit, "meta"))
         rt_log_warn("meta", "a client expects another cluster peer=%s expected=%.*s",
                     rt_conn_peer(&conn->stream), (int)name.size, (const char *)name.data);
@@ -119,7 +108,7 @@ int32_t meta_conn_authenticate(struct meta_conn *conn, struct rt_bytes scheme,
 
 static bool requires_sasl(const struct meta_server_options *options) {
     return options->enforce_auth && options->enforce_auth_schemes &&
-           is_listed(options->enforce_auth_schemes, rt_bytes_of(scheme_sasl));
+           rt_comma_list_has(options->enforce_auth_schemes, rt_bytes_of(scheme_sasl));
 }
 
 // Without a list of schemes, any id but the address counts as authentication.
@@ -128,7 +117,7 @@ static bool is_authenticated(const struct meta_conn *conn) {
     for (size_t i = 0; i < conn->id_count; i++) {
         struct rt_bytes scheme = conn->ids[i].scheme;
         bool is_address = rt_bytes_equal(scheme, rt_bytes_of(scheme_ip));
-        if (schemes ? is_listed(schemes, scheme) : !is_address) return true;
+        if (schemes ? rt_comma_list_has(schemes, scheme) : !is_address) return true;
     }
     return false;
 }

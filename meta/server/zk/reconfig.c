@@ -8,10 +8,11 @@
 #include <string.h>
 
 #include "meta/server/zk/conn.h"
+#include "proto/decimal.h"
 
 #define CONFIG_PATH RT_BYTES_LITERAL("/zookeeper/config")
 
-enum { PORT_MAX = 65535, DIGITS_MAX = 19, SILENT_TICKS_MAX = 20 };
+enum { PORT_MAX = 65535, SILENT_TICKS_MAX = 20 };
 
 // SERVER LINES: server.N=host:peerPort:electionPort[:role][;[clientHost:]clientPort]
 
@@ -31,19 +32,16 @@ static struct rt_bytes trim(struct rt_bytes text) {
     return text;
 }
 
-static bool number_parse(struct rt_bytes text, uint64_t max, uint64_t *number) {
-    *number = 0;
-    if (text.size == 0 || text.size > DIGITS_MAX) return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return false;
-        *number = *number * 10 + (uint64_t)(text.data[i] - '0');
-    }
-    return *number <= max;
+static bool id_parse(struct rt_bytes text, uint64_t *id) {
+    int64_t number;
+    if (!proto_decimal_read(text, &number) || text.data[0] == '-') return false;
+    *id = (uint64_t)number;
+    return true;
 }
 
 static bool is_port(struct rt_bytes text) {
-    uint64_t port;
-    return number_parse(text, PORT_MAX, &port) && port > 0;
+    int64_t port;
+    return proto_decimal_read(text, &port) && port > 0 && port <= PORT_MAX;
 }
 
 static struct rt_bytes host_take(struct rt_bytes *rest) {
@@ -105,7 +103,7 @@ static bool server_add(struct raft_config *config, struct rt_bytes line) {
     struct rt_bytes name = trim(split(&line, '=', &found));
     struct rt_bytes prefix = RT_BYTES_LITERAL("server.");
     if (!found || !rt_bytes_starts_with(name, prefix)) return false;
-    if (!number_parse(rt_bytes_skip(name, prefix.size), INT64_MAX, &id) || !id) return false;
+    if (!id_parse(rt_bytes_skip(name, prefix.size), &id) || !id) return false;
     if (!address_parse(trim(line), address, &roles)) return false;
     return raft_config_put(config, id, roles, address) == RT_OK;
 }
@@ -129,7 +127,7 @@ static bool servers_remove(struct raft_config *config, struct rt_bytes text) {
         uint64_t id;
         unsigned kept = 0;
         struct rt_bytes item = trim(split(&text, ',', &found));
-        if (!number_parse(item, INT64_MAX, &id)) return false;
+        if (!id_parse(item, &id)) return false;
         for (unsigned i = 0; i < config->count; i++) {
             if (config->members[i].id != id) config->members[kept++] = config->members[i];
         }
