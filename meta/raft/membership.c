@@ -48,7 +48,6 @@ rt_err raft_on_config_proposed(struct raft *raft, const struct raft_config *targ
     bool same =
         has_same_voters(target, raft_config(raft)) && has_same_voters(raft_config(raft), target);
     if (same) next = *target;
-    raft->effects.proposed_first = raft->log.last + 1;
     append_config(raft, &next);
     return RT_OK;
 }

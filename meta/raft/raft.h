@@ -231,7 +231,6 @@ struct raft_effects {
     const struct raft_read_done *reads;
     size_t read_count;
     // 7. Notifications.
-    uint64_t proposed_first;           // index of the first accepted proposal; 0: none
     uint64_t log_unneeded_to;          // entries up to here may be deleted; 0: unchanged
     bool status_changed;               // role, term or leader
     bool removed;                      // this node was removed from the cluster: stop for good

@@ -20,7 +20,6 @@ rt_err raft_on_proposed(struct raft *raft, const struct raft_event *event) {
     assert(event->proposals.count > 0);
     rt_err err = proposals_check(raft, event);
     if (err) return err;
-    raft->effects.proposed_first = raft->log.last + 1;
     for (size_t i = 0; i < event->proposals.count; i++) {
         const struct raft_proposal *proposal = &event->proposals.items[i];
         raft_append_own(raft, RAFT_DATA, proposal->data, proposal->payload);

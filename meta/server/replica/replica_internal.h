@@ -121,7 +121,6 @@ struct meta_replica {
 
     // Driver.
     struct rt_timer tick;
-    uint64_t tick_ns_last;
     struct rt_arena arena;
     struct raft_needs done;
     uint64_t hard_state_asked;     // version of the latest write
@@ -166,7 +165,6 @@ struct meta_replica {
     struct rt_timer session_tick;
     uint64_t session_tick_due_ns, stalled_ns;
     struct replica_touched *touched;
-    size_t touched_count;
     struct rt_timer touch_tick, reap_tick, space_tick;
     uint64_t space_at;                       // applied index at the last space_tick
     uint64_t free_bytes, reserve_review_ns;  // of the disk at the last review; time of the next
