@@ -11,9 +11,9 @@
 #include "cli/shared/standby_key.h"
 #include "cli/status/status.h"
 #include "runtime/config/option_rows.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/json/json.h"
 #include "runtime/json/members.h"
-#include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
 // Behind a load balancer, a broker may not have seen the run yet, so polling goes on for UNSEEN_MS.
@@ -166,11 +166,9 @@ static int body_build(struct admin_session *session, const struct backup_flags *
     }
     json_t *value = json_object();
     if (flags->to[0]) json_object_set_new(value, "to", rt_json_text(rt_bytes_of(flags->to)));
-    if (flags->key_file[0]) {
-        rt_base64_encode(RT_BYTES(key.bytes, sizeof(key.bytes)), false, body);
-        json_object_set_new(value, "keySha256", rt_json_text(rt_buf_bytes(body)));
-        rt_buf_clear(body);
-    }
+    if (flags->key_file[0])
+        json_object_set_new(value, "keySha256",
+                            rt_json_base64(RT_BYTES(key.bytes, sizeof(key.bytes))));
     rt_json_print(value, body);
     json_decref(value);
     return CLI_OK;

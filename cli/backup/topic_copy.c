@@ -15,9 +15,8 @@
 #include "broker/storage/log/pages/pages.h"
 #include "broker/topic/queue_topic.h"
 #include "cli/users/users.h"
-#include "cli/zk/zk_print.h"
 #include "proto/pulsar/schema_records.h"
-#include "runtime/text/base64.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/text/time_text.h"
 
 enum { RECORD_SIZE_MAX = 2 << 20 };  // fits a request, also in Base64
@@ -203,7 +202,7 @@ static json_t *record_request(const struct part *part, const char *kind, const c
     return json_pack("{s:I, s:I, s:s, s:s, s:o}", "version",
                      (json_int_t)claim_number(part, "version"), "zxid",
                      (json_int_t)claim_number(part, "zxid"), "kind", kind, "name", name, "data",
-                     zk_json_base64(data));
+                     rt_json_base64(data));
 }
 
 static rt_err record_put(struct run *run, const struct part *part, const char *kind,
@@ -245,7 +244,7 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
                              placement.isolation, "ledger", (json_int_t)*id, "entries",
                              (json_int_t)backup_ledger_entries(&ledger), "version",
                              (json_int_t)claim_number(part, "version"), "note",
-                             zk_json_base64(rt_buf_bytes(&note)), "ids", ids);
+                             rt_json_base64(rt_buf_bytes(&note)), "ids", ids);
     rt_buf_fini(&note);
     rt_err err = ask(run, part, "restoreLedger", body, &answer);
     *id = json_integer_value(json_object_get(answer, "ledger"));

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "proto/bookkeeper/ledger_entry.h"
+#include "runtime/json/base64_text.h"
 
 enum { LINE = 16 };
 
@@ -54,5 +55,5 @@ void entry_print_json(struct rt_bytes entry, json_t *json) {
         rt_json_set_number(json, "length", head.length);
     }
     rt_json_set_number(json, "storedBytes", (int64_t)entry.size);
-    json_object_set_new(json, "entry", zk_json_base64(entry));
+    json_object_set_new(json, "entry", rt_json_base64(entry));
 }

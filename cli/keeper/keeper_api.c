@@ -7,7 +7,6 @@
 #include "k8s/keeper/objects.h"
 #include "runtime/file.h"
 #include "runtime/json/json.h"
-#include "runtime/text/base64.h"
 
 enum { TOKEN_SIZE = 16384, SILENCE_MS = 15000 };
 

@@ -6,9 +6,9 @@
 #include "cli/keeper/keeper_api.h"
 #include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
-#include "cli/zk/zk_print.h"
 #include "k8s/keeper/objects.h"
 #include "runtime/config/option_rows.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/log.h"
 #include "runtime/text/base64.h"
 
@@ -40,7 +40,7 @@ static json_t *files_read(const char *const *paths, size_t count) {
         const char *slash = strrchr(paths[i], '/');
         if (pulsar_file_read(command_name, paths[i], &content)) {
             json_object_set_new_nocheck(data, slash ? slash + 1 : paths[i],
-                                        zk_json_base64(rt_buf_bytes(&content)));
+                                        rt_json_base64(rt_buf_bytes(&content)));
         } else {
             json_decref(data);
             data = NULL;

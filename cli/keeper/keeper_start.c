@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/keeper/keeper_tier.h"
-#include "cli/zk/zk_print.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/log.h"
 
 enum { TOKEN_WORDS = 4 };
@@ -66,7 +66,7 @@ rt_err keeper_token_generate(struct keeper_api *api, const struct keeper_options
     json_t *kept;
     rt_machine_entropy(api->machine, words, sizeof(words));
     for (size_t i = 0; i < TOKEN_WORDS; i++) snprintf(token + 16 * i, 17, "%016llx", words[i]);
-    json_t *data = json_pack("{s:o}", "token", zk_json_base64(rt_bytes_of(token)));
+    json_t *data = json_pack("{s:o}", "token", rt_json_base64(rt_bytes_of(token)));
     rt_err err =
         keeper_secret_fill(api, options->namespace, options->metadata_secret, data, &kept, why);
     json_decref(kept);

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/json/base64_text.h"
 #include "runtime/utf8.h"
-#include "runtime/text/base64.h"
 
 // JSON
 
@@ -17,14 +17,6 @@ void zk_json_print(json_t *json) {
     json_decref(json);
 }
 
-json_t *zk_json_base64(struct rt_bytes value) {
-    struct rt_buf text = {0};
-    rt_base64_encode(value, false, &text);
-    json_t *string = rt_json_text(rt_buf_bytes(&text));
-    rt_buf_fini(&text);
-    return string;
-}
-
 void zk_json_pair(json_t *json, struct rt_bytes name, struct rt_bytes value) {
     if (rt_utf8_valid_size(value) == value.size) {
         rt_json_set(json, name, value.data ? rt_json_text(value) : json_null());
@@ -33,7 +25,7 @@ void zk_json_pair(json_t *json, struct rt_bytes name, struct rt_bytes value) {
     struct rt_buf key = {0};
     rt_buf_append(&key, name);
     rt_buf_append(&key, RT_BYTES_LITERAL("Base64"));
-    rt_json_set(json, rt_buf_bytes(&key), zk_json_base64(value));
+    rt_json_set(json, rt_buf_bytes(&key), rt_json_base64(value));
     rt_buf_fini(&key);
 }
 

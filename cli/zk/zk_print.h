@@ -11,7 +11,6 @@ void zk_json_data(json_t *json, const char *name, struct rt_bytes value);
 // Like zk_json_data, with a name that comes from data and has any length, such as a property of a
 // message.
 void zk_json_pair(json_t *json, struct rt_bytes name, struct rt_bytes value);
-json_t *zk_json_base64(struct rt_bytes value);
 void zk_json_names(json_t *json, const char *name, const struct proto_zk_strings *names);
 void zk_json_stat(json_t *json, const struct proto_zk_stat *stat);
 void zk_json_acl(json_t *json, const struct proto_zk_acls *acl);

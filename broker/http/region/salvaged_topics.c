@@ -23,6 +23,7 @@
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
 #include "meta/client/size_limit.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/text/base64.h"
 
 #define MARK "geminga.restoredFrom"
@@ -99,7 +100,7 @@ static const char *frontier_text(struct topic_call *self) {
 
 static void partial_reply(struct topic_call *self) {
     struct broker_log_record record = self->built.record;
-    struct rt_buf stored = {0}, text = {0};
+    struct rt_buf stored = {0};
     size_t earlier = self->directory.count, count = earlier + record.directory.count;
     struct broker_page *pages = rt_arena_zero(self->call.arena, count + 1, sizeof(*pages));
     for (size_t i = 0; i < count; i++)
@@ -107,11 +108,9 @@ static void partial_reply(struct topic_call *self) {
     record.directory = (struct broker_directory){pages, count};
     broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_ZSTD},
                          &stored);
-    rt_base64_encode(rt_buf_bytes(&stored), false, &text);
-    json_t *out = json_pack("{s:s}", "state", "partial");
-    field_text(out, "earlier", rt_buf_bytes(&text));
+    json_t *out = json_pack("{s:s, s:o}", "state", "partial", "earlier",
+                            rt_json_base64(rt_buf_bytes(&stored)));
     rt_buf_fini(&stored);
-    rt_buf_fini(&text);
     admin_reply_json(&self->call, out);
 }
 

@@ -5,8 +5,8 @@
 #include "broker/forms/offset_stamp.h"
 #include "broker/http/call/fields.h"
 #include "proto/protobuf/item_inline.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/json/json.h"
-#include "runtime/text/base64.h"
 
 enum { NAME_BYTES_MAX = 4 << 10, PROPERTIES_BYTES_MAX = 32 << 10 };
 // The bytes that JSON adds to a message and to a property.
@@ -32,13 +32,9 @@ static struct rt_bytes bytes_cut(struct rt_bytes bytes, size_t size_max) {
 }
 
 static size_t base64_add(json_t *object, const char *name, struct rt_bytes bytes) {
-    struct rt_buf text = {0};
-    rt_buf_reserve(&text, 1);
-    rt_base64_encode(bytes, false, &text);
-    size_t size = text.size;
-    json_object_set_new(object, name, json_stringn_nocheck((const char *)text.data, size));
-    rt_buf_fini(&text);
-    return size;
+    json_t *text = rt_json_base64(bytes);
+    json_object_set_new(object, name, text);
+    return json_string_length(text);
 }
 
 static size_t key_add(json_t *object, const struct broker_entry_message *message) {
