@@ -94,29 +94,14 @@ static bool headers_build(struct admin_session *session) {
     return !err;
 }
 
-static const char *path_or_null(const char *path) {
-    return path[0] ? path : NULL;
-}
-
-static void tls_fill(struct admin_session *session) {
-    static const char system_trust[] = "/etc/ssl/certs/ca-certificates.crt";
-    const struct admin_access *access = session->access;
-    const char *trust = access->allow_insecure ? NULL : system_trust;
-    session->tls = (struct rt_tls){.ca_file = access->ca_file[0] ? access->ca_file : trust,
-                                   .cert_file = path_or_null(access->cert_file),
-                                   .key_file = path_or_null(access->key_file),
-                                   .verify_peer = !access->allow_insecure,
-                                   .any_server_name = !access->verify_host,
-                                   .any_name_setting = "--tls-enable-hostname-verification=false"};
-    pulsar_auth_set_certificate(&session->auth, &session->tls);
-}
-
 // OPENING AND CLOSING
 
 int admin_session_open(struct admin_session *session, const char *command,
                        const struct admin_access *access) {
     const struct pulsar_auth_flags login = {access->auth_plugin, access->auth_params, access->user,
                                             access->password_file};
+    const struct pulsar_tls_flags tls = {access->ca_file, access->cert_file, access->key_file,
+                                         access->allow_insecure, access->verify_host};
     struct rt_why why = {{0}};
     *session = (struct admin_session){.command = command, .access = access, .root = "/admin/v2"};
     if (!url_normalize(session)) {
@@ -128,7 +113,7 @@ int admin_session_open(struct admin_session *session, const char *command,
                cli_machine_open(&session->machine, &why)) {
         pulsar_complain(command, "%s", why.text);
     } else {
-        tls_fill(session);
+        session->tls = pulsar_auth_tls(&session->auth, tls);
         session->credentials =
             http_credentials_open(session->machine, session->auth.plugin, session->auth.params);
         return CLI_OK;

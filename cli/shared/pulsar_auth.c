@@ -120,8 +120,17 @@ const char *pulsar_auth_advice(const char *reason, bool is_anonymous) {
     return "; give --tls-certificate-file-path and --tls-key-file-path";
 }
 
-void pulsar_auth_set_certificate(struct pulsar_auth *auth, struct rt_tls *tls) {
-    client_auth_set_certificate(&auth->arena, auth->plugin, auth->params, tls);
+struct rt_tls pulsar_auth_tls(struct pulsar_auth *auth, struct pulsar_tls_flags flags) {
+    // The system's trusted certificates on Debian and other distributions.
+    const char *trust = flags.allow_insecure ? NULL : "/etc/ssl/certs/ca-certificates.crt";
+    struct rt_tls tls = {.ca_file = flags.ca_file[0] ? flags.ca_file : trust,
+                         .cert_file = flags.cert_file[0] ? flags.cert_file : NULL,
+                         .key_file = flags.key_file[0] ? flags.key_file : NULL,
+                         .verify_peer = !flags.allow_insecure,
+                         .any_server_name = !flags.verify_host,
+                         .any_name_setting = "--tls-enable-hostname-verification=false"};
+    client_auth_set_certificate(&auth->arena, auth->plugin, auth->params, &tls);
+    return tls;
 }
 
 void pulsar_auth_fini(struct pulsar_auth *auth) {

@@ -21,6 +21,11 @@ struct pulsar_auth_flags {
     const char *plugin, *params, *user, *password_file;
 };
 
+struct pulsar_tls_flags {
+    const char *ca_file, *cert_file, *key_file;  // "": not given
+    bool allow_insecure, verify_host;
+};
+
 struct pulsar_auth {
     const char *plugin, *params;  // Both are NULL if the command has no credentials.
     struct rt_arena arena;
@@ -33,8 +38,9 @@ rt_err pulsar_auth_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags
 // Returns advice on flags to append to the reason of a refused login, as far as the reason says
 // what the server accepts; otherwise "". `is_anonymous`: the command has no credentials.
 const char *pulsar_auth_advice(const char *reason, bool is_anonymous);
-// Replaces the certificate and its key by those in the parameters of the plugin tls.
-void pulsar_auth_set_certificate(struct pulsar_auth *auth, struct rt_tls *tls);
+// Returns the settings of TLS, which borrow the texts. The certificate and key in the parameters of
+// the plugin tls replace those of the flags.
+struct rt_tls pulsar_auth_tls(struct pulsar_auth *auth, struct pulsar_tls_flags flags);
 void pulsar_auth_fini(struct pulsar_auth *auth);
 
 #endif

@@ -232,13 +232,6 @@ bool pulsar_text_read(const char *command, const char *path, struct rt_buf *text
     return false;
 }
 
-static const char *or_null(const char *text) {
-    return text[0] ? text : NULL;
-}
-
-// The system's trusted certificates on Debian and other distributions.
-static const char system_trust[] = "/etc/ssl/certs/ca-certificates.crt";
-
 // RUNNING
 
 static void on_closed(struct rt_task *task) {
@@ -322,7 +315,8 @@ static void on_start(struct rt_task *task) {
     struct client_options options = {.service_url = run->access->service_url,
                                      .auth_plugin = run->auth.plugin,
                                      .auth_params = run->auth.params,
-                                     .listener_name = or_null(run->access->listener),
+                                     .listener_name =
+                                         run->access->listener[0] ? run->access->listener : NULL,
                                      .version = "Geminga-CLI",
                                      .tls = &run->tls,
                                      .backoff_max_ms = run->backoff_max_ms,
@@ -342,13 +336,8 @@ static void on_start(struct rt_task *task) {
 int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_access *access) {
     run->command = command;
     run->access = access;
-    run->tls = (struct rt_tls){.ca_file = access->ca_file[0] ? access->ca_file : system_trust,
-                               .cert_file = or_null(access->cert_file),
-                               .key_file = or_null(access->key_file),
-                               .verify_peer = !access->allow_insecure,
-                               .any_server_name = !access->verify_host,
-                               .any_name_setting = "--tls-enable-hostname-verification=false"};
-    if (access->allow_insecure && !access->ca_file[0]) run->tls.ca_file = NULL;
+    const struct pulsar_tls_flags tls = {access->ca_file, access->cert_file, access->key_file,
+                                         access->allow_insecure, access->verify_host};
     struct rt_why why = {{0}};
     if (pulsar_auth_read(&run->auth,
                          (struct pulsar_auth_flags){access->auth_plugin, access->auth_params,
@@ -357,7 +346,7 @@ int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_
         pulsar_complain(command, "%s", why.text);
         return CLI_USAGE;
     }
-    pulsar_auth_set_certificate(&run->auth, &run->tls);
+    run->tls = pulsar_auth_tls(&run->auth, tls);
     rt_signals_block();
     if (cli_machine_open(&run->machine, &why)) {
         pulsar_complain(command, "%s", why.text);
