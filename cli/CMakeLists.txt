@@ -46,14 +46,14 @@ gem_program(geminga ""
     servers/cmd_autorecovery.c servers/cmd_bookie.c servers/cmd_broker.c servers/cmd_meta.c
     servers/cmd_mqtt_front.c
     servers/cmd_proxy.c
-    servers/standalone_listeners.c servers/stateless.c
+    servers/standalone_listeners.c servers/process.c servers/stateless.c
     servers/cmd_standalone.c servers/loops.c servers/meta_commands.c servers/meta_members.c servers/serving.c
     servers/meta_move.c servers/meta_waits.c
     servers/changed_defaults.c
     status/bundle.c status/bundle_mask.c status/bundle_tar.c
     servers/sizing.c servers/standalone.c servers/standalone_bookie.c servers/standalone_options.c
-    shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/own_flags.c shared/print_report.c shared/pulsar_auth.c shared/pulsar_run.c
-    shared/client_conf_file.c shared/pause.c shared/standby_key.c shared/unknown_word.c
+    shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/own_flags.c shared/command.c shared/pulsar_auth.c shared/pulsar_run.c
+    shared/client_conf_file.c shared/machine.c shared/standby_key.c shared/unknown_word.c
     status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c
     status/status_ask.c status/status_json.c status/status_view.c
     shared/password.c users/cmd_import.c users/cmd_rules.c users/cmd_users.c users/import.c users/users.c

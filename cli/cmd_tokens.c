@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "broker/auth/tokens.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/unknown_word.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/file.h"
 #include "runtime/json/json.h"
 #include "runtime/text/base64.h"
@@ -18,57 +20,49 @@ struct tokens_config {
     bool base64;
 };
 
-#define TEXT(label, member, preset, text)                                                          \
-    {                                                                                              \
-        .name = (label), .type = RT_OPTION_TEXT, .offset = offsetof(struct tokens_config, member), \
-        .fallback = (preset), .help = (text)                                                       \
-    }
+#define AT(member) offsetof(struct tokens_config, member)
 #define KEY_FORM " A file, or data:;base64,KEY."
 
-#define ALGORITHM                             \
-    TEXT("signatureAlgorithm", algorithm, "", \
-         "HS256, HS384 or HS512 for secret keys, RS256, RS384 or RS512 for key pairs.")
-#define SECRET TEXT("secretKey", secret, "", "Secret key." KEY_FORM)
-#define TOKEN_FILE TEXT("tokenFile", token_file, "", "File with the token. - is stdin.")
-#define TABLE(list) \
-    { .name = "tokens", .options = (list), .count = sizeof(list) / sizeof((list)[0]) }
+#define ALGORITHM                                        \
+    TEXT_OPTION("signatureAlgorithm", AT(algorithm), "", \
+                "HS256, HS384 or HS512 for secret keys, RS256, RS384 or RS512 for key pairs.")
+#define SECRET TEXT_OPTION("secretKey", AT(secret), "", "Secret key." KEY_FORM)
+#define TOKEN_FILE TEXT_OPTION("tokenFile", AT(token_file), "", "File with the token. - is stdin.")
 
 static const struct rt_option secret_options[] = {
     ALGORITHM,
-    TEXT("output", output, "", "File for the new secret key. Without it the key goes to stdout."),
-    {.name = "base64",
-     .type = RT_OPTION_BOOL,
-     .offset = offsetof(struct tokens_config, base64),
-     .fallback = "false",
-     .help = "Write the key as text, in Base64."}};
+    TEXT_OPTION("output", AT(output), "",
+                "File for the new secret key. Without it the key goes to stdout."),
+    BOOL_OPTION("base64", AT(base64), "false", "Write the key as text, in Base64.")};
 static const struct rt_option pair_options[] = {
-    TEXT("outputPrivateKey", private_output, "", "File for the new private key."),
-    TEXT("outputPublicKey", public_output, "", "File for the new public key.")};
+    TEXT_OPTION("outputPrivateKey", AT(private_output), "", "File for the new private key."),
+    TEXT_OPTION("outputPublicKey", AT(public_output), "", "File for the new public key.")};
 static const struct rt_option create_options[] = {
-    ALGORITHM, SECRET, TEXT("privateKey", private_key, "", "Private key." KEY_FORM),
-    TEXT("subject", subject, "", "Role of the client that will have the token."),
-    TEXT("expiryTime", expiry, "",
-         "Time for which the token is valid, such as 12h, 30d or 1y. "
-         "Without it the token does not expire.")};
+    ALGORITHM, SECRET, TEXT_OPTION("privateKey", AT(private_key), "", "Private key." KEY_FORM),
+    TEXT_OPTION("subject", AT(subject), "", "Role of the client that will have the token."),
+    TEXT_OPTION("expiryTime", AT(expiry), "",
+                "Time for which the token is valid, such as 12h, 30d or 1y. Without it the token "
+                "does not expire.")};
 static const struct rt_option show_options[] = {TOKEN_FILE};
 static const struct rt_option validate_options[] = {
-    SECRET, TEXT("publicKey", public_key, "", "Public key." KEY_FORM), TOKEN_FILE};
-static const struct rt_option_table secret_table = TABLE(secret_options),
-                                    pair_table = TABLE(pair_options),
-                                    create_table = TABLE(create_options),
-                                    show_table = TABLE(show_options),
-                                    validate_table = TABLE(validate_options);
+    SECRET, TEXT_OPTION("publicKey", AT(public_key), "", "Public key." KEY_FORM), TOKEN_FILE};
+static const struct rt_option_table secret_table = OPTION_TABLE("tokens", secret_options),
+                                    pair_table = OPTION_TABLE("tokens", pair_options),
+                                    create_table = OPTION_TABLE("tokens", create_options),
+                                    show_table = OPTION_TABLE("tokens", show_options),
+                                    validate_table = OPTION_TABLE("tokens", validate_options);
 
-static const struct pulsar_short shorts[] = {{"-a", "--signature-algorithm"},
-                                             {"-o", "--output"},
-                                             {"-b", "--base64"},
-                                             {"-s", "--subject"},
-                                             {"-e", "--expiry-time"},
-                                             {"-sk", "--secret-key"},
-                                             {"-pk", "--private-key"},
-                                             {"-f", "--token-file"}};
-static const struct pulsar_short validate_shorts[] = {
-    {"-sk", "--secret-key"}, {"-pk", "--public-key"}, {"-f", "--token-file"}};
+static const struct cli_alias aliases[] = {{"-a", "--signature-algorithm"},
+                                           {"-o", "--output"},
+                                           {"-b", "--base64"},
+                                           {"-s", "--subject"},
+                                           {"-e", "--expiry-time"},
+                                           {"-sk", "--secret-key"},
+                                           {"-pk", "--private-key"},
+                                           {"-f", "--token-file"},
+                                           {0}};
+static const struct cli_alias validate_aliases[] = {
+    {"-sk", "--secret-key"}, {"-pk", "--public-key"}, {"-f", "--token-file"}, {0}};
 
 static const char command_name[] = "tokens";
 
@@ -279,27 +273,18 @@ static rt_err run_validate(struct tool *tool) {
 
 // COMMANDS
 
-static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool),
-                    const struct pulsar_short *names, size_t name_count) {
-    const struct rt_log_options log_options = {.level = RT_LOG_ERROR};
-    struct rt_real_options options = {.loop_count = 1, .worker_count = 1};
+static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool)) {
     char none[] = "";  // of options that the command does not have
     struct tool tool = {
         .config = {none, none, none, none, none, none, none, none, none, none, false},
         .rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *))};
-    struct rt_log *log = NULL;
-    int status = pulsar_config_load(call, command_name, names, name_count, &tool.config, tool.rest,
-                                    &tool.rest_count);
+    int status = pulsar_config_load(call, command_name, &tool.config, tool.rest, &tool.rest_count);
     if (!status) {
-        rt_err err = rt_log_open(&log_options, &log, &tool.why);
-        options.log = log;
-        if (!err) err = rt_real_open(&options, &tool.machine, &tool.why);
+        rt_err err = cli_machine_open(&tool.machine, &tool.why);
         if (!err) {
-            rt_real_start(tool.machine);
             err = run(&tool);
             rt_real_close(tool.machine);
         }
-        if (log) rt_log_close(log);
         if (err)
             pulsar_complain(command_name, "%s",
                             tool.why.text[0] ? tool.why.text : rt_err_text(err));
@@ -310,22 +295,20 @@ static int tool_run(const struct cli_call *call, rt_err (*run)(struct tool *tool
     return status;
 }
 
-#define SHORTS(list) list, sizeof(list) / sizeof((list)[0])
-
 static int call_secret(const struct cli_call *call) {
-    return tool_run(call, run_secret, SHORTS(shorts));
+    return tool_run(call, run_secret);
 }
 static int call_pair(const struct cli_call *call) {
-    return tool_run(call, run_pair, SHORTS(shorts));
+    return tool_run(call, run_pair);
 }
 static int call_create(const struct cli_call *call) {
-    return tool_run(call, run_create, SHORTS(shorts));
+    return tool_run(call, run_create);
 }
 static int call_show(const struct cli_call *call) {
-    return tool_run(call, run_show, SHORTS(shorts));
+    return tool_run(call, run_show);
 }
 static int call_validate(const struct cli_call *call) {
-    return tool_run(call, run_validate, SHORTS(validate_shorts));
+    return tool_run(call, run_validate);
 }
 
 static const struct cli_command secret_command = {
@@ -362,6 +345,7 @@ static const struct cli_command validate_command = {
     .usage = "TOKEN|--token-file FILE --secret-key FILE|--public-key FILE",
     .about = "Prints the claims if the token is valid.",
     .options = &validate_table,
+    .aliases = validate_aliases,
     .run = call_validate};
 
 static const struct cli_command *const parts[] = {&secret_command, &pair_command, &create_command,
@@ -375,4 +359,5 @@ const struct cli_command cli_command_tokens = {
     .about = "Takes the commands and flags of 'pulsar tokens'.",
     .parts = parts,
     .part_count = &part_count,
+    .aliases = aliases,
 };

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "broker/types/admin_reply.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/arena.h"
-#include "runtime/real/real.h"
 #include "runtime/terminal.h"
 #include "runtime/json/write.h"
 
@@ -94,54 +94,29 @@ static bool headers_build(struct admin_session *session) {
     return !err;
 }
 
-static const char *path_or_null(const char *path) {
-    return path[0] ? path : NULL;
-}
-
-static void tls_fill(struct admin_session *session) {
-    static const char system_trust[] = "/etc/ssl/certs/ca-certificates.crt";
-    const struct admin_access *access = session->access;
-    const char *trust = access->allow_insecure ? NULL : system_trust;
-    session->tls = (struct rt_tls){.ca_file = access->ca_file[0] ? access->ca_file : trust,
-                                   .cert_file = path_or_null(access->cert_file),
-                                   .key_file = path_or_null(access->key_file),
-                                   .verify_peer = !access->allow_insecure,
-                                   .any_server_name = !access->verify_host,
-                                   .any_name_setting = "--tls-enable-hostname-verification=false"};
-    pulsar_auth_set_certificate(&session->auth, &session->tls);
-}
-
 // OPENING AND CLOSING
 
 int admin_session_open(struct admin_session *session, const char *command,
                        const struct admin_access *access) {
-    const struct rt_log_options log = {.level = RT_LOG_ERROR};
-    struct rt_real_options machine = {.loop_count = 1, .worker_count = 1};
+    const struct pulsar_auth_flags login = {access->auth_plugin, access->auth_params, access->user,
+                                            access->password_file};
+    const struct pulsar_tls_flags tls = {access->ca_file, access->cert_file, access->key_file,
+                                         access->allow_insecure, access->verify_host};
     struct rt_why why = {{0}};
     *session = (struct admin_session){.command = command, .access = access, .root = "/admin/v2"};
-    bool is_valid = url_normalize(session);
-    if (!is_valid)
+    if (!url_normalize(session)) {
         pulsar_complain(command,
                         "--admin-url is http://host:port or https://host:port, with further "
                         "host:port behind commas, not '%s'",
                         access->url);
-    if (is_valid) {
-        rt_err err =
-            pulsar_auth_read(&session->auth,
-                             (struct pulsar_auth_flags){access->auth_plugin, access->auth_params,
-                                                        access->user, access->password_file},
-                             &why);
-        if (!err) err = rt_log_open(&log, &session->log, &why);
-        machine.log = session->log;
-        if (!err) err = rt_real_open(&machine, &session->machine, &why);
-        if (!err) {
-            tls_fill(session);
-            rt_real_start(session->machine);
-            session->credentials =
-                http_credentials_open(session->machine, session->auth.plugin, session->auth.params);
-            return CLI_OK;
-        }
+    } else if (pulsar_auth_read(&session->auth, login, &why) ||
+               cli_machine_open(&session->machine, &why)) {
         pulsar_complain(command, "%s", why.text);
+    } else {
+        session->tls = pulsar_auth_tls(&session->auth, tls);
+        session->credentials =
+            http_credentials_open(session->machine, session->auth.plugin, session->auth.params);
+        return CLI_OK;
     }
     admin_session_close(session);
     return CLI_USAGE;
@@ -150,7 +125,6 @@ int admin_session_open(struct admin_session *session, const char *command,
 void admin_session_close(struct admin_session *session) {
     if (session->credentials) http_credentials_close(session->credentials);
     if (session->machine) rt_real_close(session->machine);
-    if (session->log) rt_log_close(session->log);
     rt_buf_fini(&session->url);
     rt_buf_fini(&session->headers);
     rt_http_response_fini(&session->answer.response);
@@ -263,6 +237,36 @@ void admin_ask_each(struct admin_session *session, const char *method, const cha
             take(owner, first + i, answer_adopt(session, is_sent ? &exchanges[i] : NULL));
         rt_arena_fini(&arena);
     }
+}
+
+json_t *admin_fetch(struct admin_session *session, const char *method, const char *path,
+                    struct rt_bytes body) {
+    json_t *answer = NULL;
+    if (!admin_ask(session, method, path, body)) return NULL;
+    if (session->status < 300 &&
+        !rt_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
+        return answer ? answer : json_null();
+    admin_answer_show(session, method);
+    return NULL;
+}
+
+bool admin_submit(struct admin_session *session, const char *method, const char *path,
+                  const json_t *body) {
+    struct rt_buf text = {0};
+    if (body) rt_json_print(body, &text);
+    const bool is_answered = admin_ask(session, method, path, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    if (is_answered && session->status >= 300) admin_answer_show(session, method);
+    return is_answered && session->status < 300;
+}
+
+int admin_fetch_form(struct admin_session *session, const char *method, const char *form,
+                     struct admin_words *words, struct rt_bytes body, json_t **answer) {
+    struct rt_buf path = {0};
+    const bool is_valid = admin_text_fill(session, form, words, &path);
+    *answer = is_valid ? admin_fetch(session, method, (const char *)path.data, body) : NULL;
+    rt_buf_fini(&path);
+    return *answer ? CLI_OK : is_valid ? CLI_FAILED : CLI_USAGE;
 }
 
 json_t *admin_get(struct admin_session *session, const char *path, bool complains) {

@@ -7,6 +7,7 @@
 #include "cli/shared/command.h"
 #include "cli/shared/http_fetch.h"
 #include "cli/shared/pulsar_auth.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/json/json.h"
 
 // First member of the configuration struct of each command that uses a session. The keys are those
@@ -18,49 +19,37 @@ struct admin_access {
     uint64_t timeout_s;
 };
 
-#define ADMIN_ACCESS_TEXT(label, second, member, preset, text)                                \
-    {                                                                                         \
-        .name = (label), .also = (second), .type = RT_OPTION_TEXT,                            \
-        .offset = offsetof(struct admin_access, member), .fallback = (preset), .help = (text) \
-    }
-#define ADMIN_ACCESS_BOOL(label, second, member, preset, text)                                \
-    {                                                                                         \
-        .name = (label), .also = (second), .type = RT_OPTION_BOOL,                            \
-        .offset = offsetof(struct admin_access, member), .fallback = (preset), .help = (text) \
-    }
-#define ADMIN_ACCESS_OPTIONS                                                                    \
-    ADMIN_ACCESS_TEXT("adminUrl", "webServiceUrl", url, "http://localhost:8080",                \
-                      "HTTP addresses of brokers: http://host:port[,host:port..], or https:// " \
-                      "for TLS. --url is the same."),                                           \
-        ADMIN_ACCESS_TEXT("user", NULL, user, "", PULSAR_USER_HELP),                            \
-        ADMIN_ACCESS_TEXT("passwordFile", NULL, password_file, "", PULSAR_PASSWORD_FILE_HELP),  \
-        ADMIN_ACCESS_TEXT("authParams", "token", auth_params, "", PULSAR_AUTH_PARAMS_HELP),     \
-        ADMIN_ACCESS_TEXT("authPlugin", NULL, auth_plugin, "", PULSAR_AUTH_PLUGIN_HELP),        \
-        ADMIN_ACCESS_TEXT("tlsTrustCertsFilePath", "tlsTrustCertPath", ca_file, "",             \
-                          "File with the CA certificates that the broker's certificate is "     \
-                          "checked against."),                                                  \
-        ADMIN_ACCESS_TEXT("tlsCertificateFilePath", NULL, cert_file, "",                        \
-                          "File with the client certificate, for brokers that require one."),   \
-        ADMIN_ACCESS_TEXT("tlsKeyFilePath", NULL, key_file, "",                                 \
-                          "File with the private key of the client certificate."),              \
-        ADMIN_ACCESS_BOOL("tlsAllowInsecureConnection", "tlsAllowInsecure", allow_insecure,     \
-                          "false", "Accept any certificate of a broker, without checking it."), \
-        ADMIN_ACCESS_BOOL("tlsEnableHostnameVerification", NULL, verify_host, "true",           \
-                          "Check that a broker's certificate is issued for its host name."),    \
-        {.name = "requestTimeout",                                                              \
-         .type = RT_OPTION_DURATION,                                                            \
-         .offset = offsetof(struct admin_access, timeout_s),                                    \
-         .fallback = "300",                                                                     \
-         .min = 1,                                                                              \
-         .max = 24 * 3600,                                                                      \
-         .unit_ns = UINT64_C(1000000000),                                                       \
-         .help = "Longest time without an answer, in seconds."}
+#define ADMIN_AT(member) offsetof(struct admin_access, member)
+#define ADMIN_ACCESS_OPTIONS                                                                       \
+    TEXT_OPTION("adminUrl", ADMIN_AT(url), "http://localhost:8080",                                \
+                "HTTP addresses of brokers: http://host:port[,host:port..], or https:// for TLS. " \
+                "--url is the same.",                                                              \
+                .also = "webServiceUrl"),                                                          \
+        TEXT_OPTION("user", ADMIN_AT(user), "", PULSAR_USER_HELP),                                 \
+        TEXT_OPTION("passwordFile", ADMIN_AT(password_file), "", PULSAR_PASSWORD_FILE_HELP),       \
+        TEXT_OPTION("authParams", ADMIN_AT(auth_params), "", PULSAR_AUTH_PARAMS_HELP,              \
+                    .also = "token"),                                                              \
+        TEXT_OPTION("authPlugin", ADMIN_AT(auth_plugin), "", PULSAR_AUTH_PLUGIN_HELP),             \
+        TEXT_OPTION(                                                                               \
+            "tlsTrustCertsFilePath", ADMIN_AT(ca_file), "",                                        \
+            "File with the CA certificates that the broker's certificate is checked against.",     \
+            .also = "tlsTrustCertPath"),                                                           \
+        TEXT_OPTION("tlsCertificateFilePath", ADMIN_AT(cert_file), "",                             \
+                    "File with the client certificate, for brokers that require one."),            \
+        TEXT_OPTION("tlsKeyFilePath", ADMIN_AT(key_file), "",                                      \
+                    "File with the private key of the client certificate."),                       \
+        BOOL_OPTION("tlsAllowInsecureConnection", ADMIN_AT(allow_insecure), "false",               \
+                    "Accept any certificate of a broker, without checking it.",                    \
+                    .also = "tlsAllowInsecure"),                                                   \
+        BOOL_OPTION("tlsEnableHostnameVerification", ADMIN_AT(verify_host), "true",                \
+                    "Check that a broker's certificate is issued for its host name."),             \
+        DURATION_OPTION("requestTimeout", ADMIN_AT(timeout_s), "300", RT_NS_PER_S, 1, 24 * 3600,   \
+                        "Longest time without an answer, in seconds.")
 
 struct admin_session {
     const char *command;  // for error messages
     const struct admin_access *access;
     struct rt_machine *machine;
-    struct rt_log *log;
     struct rt_buf url;  // that of `access`, as the HTTP client takes it
     unsigned host_count, first_host;
     struct rt_tls tls;
@@ -106,6 +95,17 @@ void admin_answer_header(const struct admin_session *session, const char *name, 
                          size_t size);
 // Prints the last response, or its error to stderr. Returns the exit status.
 int admin_answer_show(const struct admin_session *session, const char *method);
+// These are admin_ask for the usual kinds of requests, and print every error. admin_fetch returns
+// the answer's JSON, json_null() if it is empty, or NULL after an error.
+json_t *admin_fetch(struct admin_session *session, const char *method, const char *path,
+                    struct rt_bytes body);
+// Returns whether the broker has accepted the change. `body` is borrowed, and may be NULL.
+bool admin_submit(struct admin_session *session, const char *method, const char *path,
+                  const json_t *body);
+// Like admin_fetch, for a path that is a template of admin_text_fill. Returns an exit status, and
+// sets `answer` with CLI_OK.
+int admin_fetch_form(struct admin_session *session, const char *method, const char *form,
+                     struct admin_words *words, struct rt_bytes body, json_t **answer);
 // Sends a GET request and parses the answer. Returns NULL after an error, which is printed if
 // `complains`.
 json_t *admin_get(struct admin_session *session, const char *path, bool complains);
@@ -124,6 +124,9 @@ void admin_get_all(struct admin_session *session, struct admin_request *requests
 // Further requests go to this broker, "http://host:port".
 void admin_session_move(struct admin_session *session, const char *url);
 
+// Returns the values of an object or array in a new array: the largest `number` first unless that
+// is NULL, then by the texts `first` and `second`.
+json_t *admin_sorted(json_t *items, const char *number, const char *first, const char *second);
 // Prints as pulsar-admin does: texts as they are, everything else as JSON in Jackson's layout.
 void admin_value_print(const json_t *value);
 

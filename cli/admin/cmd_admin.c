@@ -30,14 +30,9 @@ static void names_join(const json_t *list, struct rt_buf *names) {
 // tenant and `member` is the list in it.
 static bool list_fill(struct admin_session *session, const char *path, const char *member,
                       struct admin_word *word, struct rt_buf *names) {
-    struct rt_why why = {{0}};
-    json_t *answer = NULL;
     if (!word || word->is_given) return true;
-    if (!admin_ask(session, "GET", path, RT_BYTES("", 0))) return false;
-    if (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), &answer, &why)) {
-        admin_answer_show(session, "GET");
-        return false;
-    }
+    json_t *answer = admin_fetch(session, "GET", path, RT_BYTES("", 0));
+    if (!answer) return false;
     names_join(json_is_array(answer) ? answer : json_object_get(answer, member), names);
     json_decref(answer);
     word->value = rt_buf_bytes(names);
@@ -320,7 +315,7 @@ static int run_admin(const struct cli_call *call) {
     arguments_split(call, &line);
     flags.argc = line.flag_count;
     flags.argv = line.flags;
-    int status = pulsar_config_load(&flags, command_name, &ADMIN_URL_FLAG, 1, &access, NULL, NULL);
+    int status = pulsar_config_load(&flags, command_name, &access, NULL, NULL);
     if (!status) {
         bool completes = line.word_count && strcmp(line.words[0], "complete") == 0;
         status = completes ? completion_run(&access, line.words, line.word_count)

@@ -6,12 +6,14 @@
 #include "broker/storage/backup/snapshot.h"
 #include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
-#include "cli/shared/pause.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/standby_key.h"
 #include "cli/status/status.h"
+#include "runtime/config/option_rows.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/json/json.h"
-#include "runtime/text/base64.h"
+#include "runtime/json/members.h"
 #include "runtime/text/time_text.h"
 
 // Behind a load balancer, a broker may not have seen the run yet, so polling goes on for UNSEEN_MS.
@@ -26,33 +28,25 @@ struct backup_flags {
     bool is_json;
 };
 
-#define FLAG(label, kind, member, preset, text)                                       \
-    .name = (label), .type = (kind), .offset = offsetof(struct backup_flags, member), \
-    .fallback = (preset), .help = (text)
+#define AT(member) offsetof(struct backup_flags, member)
 static const struct rt_option options[] = {
-    {FLAG("to", RT_OPTION_TEXT, to, "",
-          "s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute path of a folder on the "
-          "broker's machine. Without it: the broker's geminga.backupUrl.")},
-    {FLAG("keyFile", RT_OPTION_TEXT, key_file, "",
-          "File with the key, which is sent to the broker. Without it: the broker's "
-          "geminga.backupKeyFile.")},
-    {FLAG("standbyKeyFile", RT_OPTION_TEXT, standby_key_file, "",
-          "File with the key of geminga.standbyKeyFile. With it, a standby cluster saves its last "
-          "complete cut.")},
-    {FLAG("every", RT_OPTION_DURATION, every_s, "0",
-          "Keep running, and begin a backup at this interval, such as 5m."),
-     .max = INT32_MAX, .unit_ns = RT_NS_PER_S},
-    {FLAG("json", RT_OPTION_BOOL, is_json, "false", "Print the result as JSON.")},
+    TEXT_OPTION("to", AT(to), "",
+                "s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute path of a folder on "
+                "the broker's machine. Without it: the broker's geminga.backupUrl."),
+    TEXT_OPTION("keyFile", AT(key_file), "",
+                "File with the key, which is sent to the broker. Without it: the broker's "
+                "geminga.backupKeyFile."),
+    TEXT_OPTION("standbyKeyFile", AT(standby_key_file), "",
+                "File with the key of geminga.standbyKeyFile. With it, a standby cluster saves its "
+                "last complete cut."),
+    DURATION_OPTION("every", AT(every_s), "0", RT_NS_PER_S, 0, INT32_MAX,
+                    "Keep running, and begin a backup at this interval, such as 5m."),
+    BOOL_OPTION("json", AT(is_json), "false", "Print the result as JSON."),
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = {
-    .name = "backup", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("backup", options);
 
 static uint64_t now_ms(const struct admin_session *session) {
     return rt_loop_clock(rt_machine_loop(session->machine, 0)) / RT_NS_PER_MS;
-}
-
-static uint64_t number_of(const json_t *run, const char *name) {
-    return (uint64_t)json_integer_value(json_object_get(run, name));
 }
 
 static const char *path_of(const struct admin_session *session) {
@@ -62,11 +56,11 @@ static const char *path_of(const struct admin_session *session) {
 static void progress_print(const json_t *run) {
     struct rt_buf line = {0};
     rt_buf_print(&line, "%s", rt_json_text_of(run, "phase"));
-    if (number_of(run, "newBytes")) {
+    if (rt_json_count_of(run, "newBytes")) {
         rt_buf_print(&line, ": ");
-        status_size_print((double)number_of(run, "readBytes"), &line);
+        status_size_print((double)rt_json_count_of(run, "readBytes"), &line);
         rt_buf_print(&line, " of ");
-        status_size_print((double)number_of(run, "newBytes"), &line);
+        status_size_print((double)rt_json_count_of(run, "newBytes"), &line);
     }
     fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
     rt_buf_fini(&line);
@@ -75,7 +69,7 @@ static void progress_print(const json_t *run) {
 static int result_print(const json_t *run, bool is_json) {
     struct rt_buf line = {0};
     char time[RT_TIME_TEXT_SIZE];
-    if (json_object_get(run, "error") || !number_of(run, "id")) {
+    if (json_object_get(run, "error") || !rt_json_count_of(run, "id")) {
         pulsar_complain("backup", "%s", rt_json_text_of(run, "error"));
         return CLI_FAILED;
     }
@@ -85,9 +79,9 @@ static int result_print(const json_t *run, bool is_json) {
         rt_json_print(run, &line);
     } else {
         rt_buf_print(&line, "the backup of %s is in %s: %" PRIu64 " ledgers, ",
-                     rt_time_print(number_of(run, "cutMs"), time), rt_json_text_of(run, "to"),
-                     number_of(run, "ledgers"));
-        status_size_print((double)number_of(run, "uploadedBytes"), &line);
+                     rt_time_print(rt_json_count_of(run, "cutMs"), time),
+                     rt_json_text_of(run, "to"), rt_json_count_of(run, "ledgers"));
+        status_size_print((double)rt_json_count_of(run, "uploadedBytes"), &line);
         rt_buf_print(&line, " uploaded");
     }
     printf("%.*s\n", (int)line.size, (const char *)line.data);
@@ -99,7 +93,8 @@ static int result_print(const json_t *run, bool is_json) {
 static const json_t *result_find(const json_t *status, uint64_t number) {
     const json_t *runs = json_object_get(status, "runs");
     for (size_t i = 0; i < json_array_size(runs); i++) {
-        if (number_of(json_array_get(runs, i), "run") == number) return json_array_get(runs, i);
+        if (rt_json_count_of(json_array_get(runs, i), "run") == number)
+            return json_array_get(runs, i);
     }
     return NULL;
 }
@@ -115,7 +110,7 @@ static int backup_follow(struct admin_session *session, const struct backup_flag
         if (!status) return CLI_FAILED;
         const json_t *running = json_object_get(status, "running");
         const json_t *result = result_find(status, number);
-        bool is_running = number_of(running, "run") == number;
+        bool is_running = rt_json_count_of(running, "run") == number;
         int exit_status = result && !is_running ? result_print(result, flags->is_json) : -1;
         if (is_running) seen_ms = now_ms(session);
         if (is_running && seen_ms - shown_ms >= PROGRESS_MS) {
@@ -154,7 +149,7 @@ static int backup_request(struct admin_session *session, const struct backup_fla
     }
     if (session->status != 200) return admin_answer_show(session, "POST");
     if (rt_json_parse(answer, &run, NULL)) run = NULL;
-    uint64_t number = number_of(run, "run");
+    uint64_t number = rt_json_count_of(run, "run");
     json_decref(run);
     if (number) return backup_follow(session, flags, number);
     pulsar_complain("backup", "the broker's answer names no backup");
@@ -171,11 +166,9 @@ static int body_build(struct admin_session *session, const struct backup_flags *
     }
     json_t *value = json_object();
     if (flags->to[0]) json_object_set_new(value, "to", rt_json_text(rt_bytes_of(flags->to)));
-    if (flags->key_file[0]) {
-        rt_base64_encode(RT_BYTES(key.bytes, sizeof(key.bytes)), false, body);
-        json_object_set_new(value, "keySha256", rt_json_text(rt_buf_bytes(body)));
-        rt_buf_clear(body);
-    }
+    if (flags->key_file[0])
+        json_object_set_new(value, "keySha256",
+                            rt_json_base64(RT_BYTES(key.bytes, sizeof(key.bytes))));
     rt_json_print(value, body);
     json_decref(value);
     return CLI_OK;
@@ -218,7 +211,7 @@ static int run_backup(const struct cli_call *call) {
     struct admin_session session;
     const char **words = rt_alloc_zero((size_t)call->argc + 1, sizeof(*words));
     size_t word_count = 0;
-    int status = pulsar_config_load(call, "backup", &ADMIN_URL_FLAG, 1, &flags, words, &word_count);
+    int status = pulsar_config_load(call, "backup", &flags, words, &word_count);
     bool is_loaded = status == CLI_OK;
     if (is_loaded && word_count) {
         pulsar_complain("backup", "'%s' is no command; the place follows --to", words[0]);

@@ -8,10 +8,10 @@
 #include "broker/backup/verify.h"
 #include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
-#include "runtime/latch.h"
-#include "runtime/real/real.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/text/time_text.h"
 
 // The listing has a short timeout, since it is what shows whether the location is right.
@@ -23,22 +23,19 @@ struct check_flags {
     bool takes_all;
 };
 
-#define FLAG(label, kind, member, preset, text)                                \
-    {                                                                          \
-        .name = (label), .type = (kind), .fallback = (preset), .help = (text), \
-        .offset = offsetof(struct check_flags, member)                         \
-    }
+#define AT(member) offsetof(struct check_flags, member)
 static const struct rt_option options[] = {
     ADMIN_ACCESS_OPTIONS,
-    FLAG("from", RT_OPTION_TEXT, from, "",
-         "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute "
-         "path of a folder. Without it: the cluster's geminga.backupUrl. Credentials come from the "
-         "environment."),
-    FLAG("instance", RT_OPTION_TEXT, instance, "", "Only the cluster with this instance id."),
-    FLAG("keyFile", RT_OPTION_TEXT, key_file, "", "File with the key of the backups."),
-    FLAG("at", RT_OPTION_TEXT, at, "",
-         "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
-    FLAG("all", RT_OPTION_BOOL, takes_all, "false", "Check all backups, not only the newest."),
+    TEXT_OPTION("from", AT(from), "",
+                "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the "
+                "absolute path of a folder. Without it: the cluster's geminga.backupUrl. "
+                "Credentials come from the environment."),
+    TEXT_OPTION("instance", AT(instance), "", "Only the cluster with this instance id."),
+    TEXT_OPTION("keyFile", AT(key_file), "", "File with the key of the backups."),
+    TEXT_OPTION(
+        "at", AT(at), "",
+        "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
+    BOOL_OPTION("all", AT(takes_all), "false", "Check all backups, not only the newest."),
 };
 enum { OPTIONS = sizeof(options) / sizeof(options[0]), ONLY_OF_VERIFY = 3 };
 static const struct rt_option_table list_table = {
@@ -264,11 +261,7 @@ static void check_now(struct check *self) {
     if (self->verifies && backup_key_read_now(machine, self->flags.key_file, &self->key, &why)) {
         complain(self, why.text);
     } else {
-        self->ended = rt_latch_new();
-        rt_task_init(&self->task, check_begin, "backup.check");
-        rt_post(rt_machine_loop(machine, 0), &self->task);
-        rt_latch_wait(self->ended);
-        rt_latch_free(self->ended);
+        cli_run_and_wait(rt_machine_loop(machine, 0), &self->task, check_begin, &self->ended);
     }
     rt_real_close(machine);
 }
@@ -279,8 +272,7 @@ static int run_check(const struct cli_call *call) {
     self->verifies = call->command->options == &verify_table;
     self->command = self->verifies ? "backup verify" : "backup list";
     self->at_ms = UINT64_MAX;
-    self->status =
-        pulsar_config_load(call, self->command, &ADMIN_URL_FLAG, 1, &self->flags, NULL, NULL);
+    self->status = pulsar_config_load(call, self->command, &self->flags, NULL, NULL);
     const bool is_loaded = self->status == CLI_OK;
     if (is_loaded && flags_check(self, &why)) {
         pulsar_complain(self->command, "%s", why.text);

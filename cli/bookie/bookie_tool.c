@@ -8,10 +8,9 @@
 #include "bookie/server/node/shard_config.h"
 #include "bookie/server/store/view.h"
 #include "cli/shared/client_conf_file.h"
+#include "cli/shared/machine.h"
 #include "cli/zk/zk_words.h"
 #include "runtime/file.h"
-#include "runtime/log.h"
-#include "runtime/real/real.h"
 
 // ERROR MESSAGES
 
@@ -94,16 +93,9 @@ static bool uses_default_metadata(const struct bookie_tool *tool) {
 }
 
 static rt_err context_apply(struct bookie_tool *tool, const struct cli_call *call) {
-    struct rt_buf servers = {0};
     const char *name = rt_arena_print(&tool->arena, "bookie %s", tool->command->cli.name);
-    int status =
-        client_conf_metadata_servers(name, call->environment, tool->config.servers, &servers);
-    if (servers.size) {
-        rt_free(tool->config.servers);
-        tool->config.servers = rt_strdup((const char *)servers.data);
-    }
-    rt_buf_fini(&servers);
-    return status ? RT_EINVAL : RT_OK;
+    return client_conf_metadata_servers(name, call->environment, &tool->config.servers) ? RT_EINVAL
+                                                                                        : RT_OK;
 }
 
 static rt_err flags_load(struct bookie_tool *tool, const struct cli_call *call,
@@ -159,16 +151,6 @@ static rt_err disks_lock(struct bookie_tool *tool, struct rt_why *why) {
     return is_elsewhere ? dir_lock(tool, config->index_dir, why) : RT_OK;
 }
 
-static rt_err machine_open(struct bookie_tool *tool, struct rt_why *why) {
-    const struct rt_log_options log = {.level = RT_LOG_ERROR};
-    rt_err err = rt_log_open(&log, &tool->log, why);
-    if (err) return err;
-    const struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = tool->log};
-    err = rt_real_open(&machine, &tool->machine, why);
-    if (!err) rt_real_start(tool->machine);
-    return err;
-}
-
 static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
     rt_err err = RT_OK;
     if (tool->uses & BOOKIE_USES_METADATA) {
@@ -179,7 +161,7 @@ static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
         err = zk_session_open(&tool->session, &tool->session_options, why);
         tool->machine = tool->session.machine;
     } else if (tool->uses) {
-        err = machine_open(tool, why);
+        err = cli_machine_open(&tool->machine, why);
     }
     if (err || !(tool->uses & BOOKIE_USES_DISKS)) return err;
     err = disks_lock(tool, why);
@@ -195,7 +177,6 @@ static void used_close(struct bookie_tool *tool) {
         zk_session_close(&tool->session);
     } else if (tool->machine) {
         rt_real_close(tool->machine);
-        rt_log_close(tool->log);
     }
 }
 

@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "cli/keeper/keeper_api.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "k8s/keeper/objects.h"
+#include "runtime/config/option_rows.h"
+#include "runtime/json/base64_text.h"
 #include "runtime/log.h"
-#include "runtime/real/real.h"
 #include "runtime/text/base64.h"
 
 static const char command_name[] = "keeper fill-secret";
@@ -16,23 +18,19 @@ struct secret_options {
     char *name, *namespace, *printed_key, *api_server, *account_dir;
 };
 
-#define TEXT(key, field, standard, text)                                                         \
-    {                                                                                            \
-        .name = (key), .type = RT_OPTION_TEXT, .offset = offsetof(struct secret_options, field), \
-        .fallback = (standard), .help = (text)                                                   \
-    }
+#define AT(member) offsetof(struct secret_options, member)
 
 static const struct rt_option options[] = {
-    TEXT("name", name, "", "Name of the secret."),
-    TEXT("namespace", namespace, "", "Namespace of the secret."),
-    TEXT("print", printed_key, "", "Key whose value in the secret goes to stdout afterwards."),
-    TEXT("apiServer", api_server, "",
-         "host:port of the API of Kubernetes. The default is the cluster of this pod."),
-    TEXT("accountDir", account_dir, KEEPER_ACCOUNT_DIR,
-         "Folder with the files token and ca.crt of the service account."),
+    TEXT_OPTION("name", AT(name), "", "Name of the secret."),
+    TEXT_OPTION("namespace", AT(namespace), "", "Namespace of the secret."),
+    TEXT_OPTION("print", AT(printed_key), "",
+                "Key whose value in the secret goes to stdout afterwards."),
+    TEXT_OPTION("apiServer", AT(api_server), "",
+                "host:port of the API of Kubernetes. The default is the cluster of this pod."),
+    TEXT_OPTION("accountDir", AT(account_dir), KEEPER_ACCOUNT_DIR,
+                "Folder with the files token and ca.crt of the service account."),
 };
-static const struct rt_option_table table = {
-    .name = "keeper", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("keeper", options);
 
 // Returns the data of a secret, or NULL after printing an error.
 static json_t *files_read(const char *const *paths, size_t count) {
@@ -42,7 +40,7 @@ static json_t *files_read(const char *const *paths, size_t count) {
         const char *slash = strrchr(paths[i], '/');
         if (pulsar_file_read(command_name, paths[i], &content)) {
             json_object_set_new_nocheck(data, slash ? slash + 1 : paths[i],
-                                        keeper_secret_value(rt_buf_bytes(&content)));
+                                        rt_json_base64(rt_buf_bytes(&content)));
         } else {
             json_decref(data);
             data = NULL;
@@ -68,23 +66,15 @@ static rt_err value_print(const struct secret_options *with, const json_t *kept,
 
 static rt_err secret_fill(const struct secret_options *with, json_t *data,
                           const char *const *environment, struct rt_why *why) {
-    const struct rt_log_options log_options = {.level = RT_LOG_ERROR};
-    struct rt_real_options real = {.loop_count = 1, .worker_count = 1};
     struct rt_machine *machine = NULL;
     struct keeper_api api;
     json_t *kept = NULL;
-    rt_err err = rt_log_open(&log_options, &real.log, why);
+    rt_err err = cli_machine_open(&machine, why);
     if (err) return err;
-    err = rt_real_open(&real, &machine, why);
-    if (!err) {
-        rt_real_start(machine);
-        err = keeper_api_init(&api, machine, with->api_server, with->account_dir, environment, why);
-        if (!err)
-            err = keeper_secret_fill(&api, with->namespace, with->name, json_incref(data), &kept,
-                                     why);
-        rt_real_close(machine);
-    }
-    rt_log_close(real.log);
+    err = keeper_api_init(&api, machine, with->api_server, with->account_dir, environment, why);
+    if (!err)
+        err = keeper_secret_fill(&api, with->namespace, with->name, json_incref(data), &kept, why);
+    rt_real_close(machine);
     if (!err && with->printed_key[0]) err = value_print(with, kept, why);
     json_decref(kept);
     return err;
@@ -109,7 +99,7 @@ static int run_secret(const struct cli_call *call) {
     struct secret_options with = {0};
     const char **paths = rt_alloc_zero((size_t)call->argc + 1, sizeof(paths[0]));
     size_t count = 0;
-    int status = pulsar_config_load(call, command_name, NULL, 0, &with, paths, &count);
+    int status = pulsar_config_load(call, command_name, &with, paths, &count);
     if (!status) {
         status = files_store(call, &with, paths, count);
         rt_config_fini(&table, &with);

@@ -6,6 +6,7 @@
 #include "cli/perf/perf_topics.h"
 #include "cli/perf/perf_transactions.h"
 #include "cli/shared/pulsar_run.h"
+#include "runtime/config/option_rows.h"
 
 struct produce_config {
     struct pulsar_access access;
@@ -25,149 +26,77 @@ static const char *const key_modes[] = {"none", "autoIncrement", "random", NULL}
 static const char *const access_modes[] = {"Shared", "Exclusive", "WaitForExclusive",
                                            "ExclusiveWithFencing", NULL};
 
-#define AT(member) .offset = offsetof(struct produce_config, member)
-#define NUMBER(member, preset, low) \
-    .type = RT_OPTION_INT, AT(member), .fallback = preset, .min = low, .max = INT64_MAX
-#define TIME(member, preset, unit)                                                       \
-    .type = RT_OPTION_DURATION, AT(member), .fallback = preset, .max = INT64_C(1) << 40, \
-    .unit_ns = unit
+#define AT(member) offsetof(struct produce_config, member)
 static const struct rt_option options[] = {
-    {.name = "rate",
-     NUMBER(rate, "100", 0),
-     .help = "-r: number of messages per second, over all topics. 0 is no limit. Latencies count "
-             "from the time at which a message is due, so a server that stalls cannot hide it."},
-    {.name = "size",
-     .type = RT_OPTION_SIZE,
-     AT(size),
-     .fallback = "1024",
-     .max = 1 << 28,
-     .help = "-s: size of a message."},
-    {.name = "numMessages",
-     NUMBER(messages, "0", 0),
-     .help = "-m: number of messages after which the test ends. 0 is no limit."},
-    {.name = "testDuration",
-     TIME(duration_s, "0", RT_NS_PER_S),
-     .help = "-time: duration of the test. 0 is no limit."},
-    {.name = "warmupTime",
-     TIME(warmup_s, "1", RT_NS_PER_S),
-     .help = "Time at the start of the test in which latencies are not measured."},
-    {.name = "numTopics",
-     NUMBER(topics, "1", 1),
-     .help =
-         "-t: number of topics. If there are several, their names are TOPIC-0, TOPIC-1 and so on."},
-    {.name = "numProducers",
-     NUMBER(producers, "1", 1),
-     .help = "-n: number of producers per topic."},
-    {.name = "producerName",
-     .type = RT_OPTION_TEXT,
-     AT(producer_name),
-     .fallback = "",
-     .help = "-pn: name of the producer. If there are several, their names start with it."},
-    {.name = "compression",
-     .type = RT_OPTION_CHOICE,
-     AT(compression),
-     .fallback = "NONE",
-     .choices = compressions,
-     .help = "-z: compression of the messages."},
-    {.name = "maxOutstanding",
-     NUMBER(pending, "1000", 1),
-     .help = "-o: maximum number of unacknowledged messages per producer and partition."},
-    {.name = "batchTimeWindow",
-     TIME(batch_ms, "1", RT_NS_PER_MS),
-     .help = "-b: longest time that a message waits for more messages of its batch."},
-    {.name = "batchMaxMessages",
-     NUMBER(batch_messages, "1000", 1),
-     .help = "-bm: maximum number of messages in a batch."},
-    {.name = "batchMaxBytes",
-     .type = RT_OPTION_SIZE,
-     AT(batch_bytes),
-     .fallback = "128K",
-     .min = 1,
-     .max = 1 << 28,
-     .help = "-bb: maximum size of a batch."},
-    {.name = "disableBatching",
-     .type = RT_OPTION_BOOL,
-     AT(no_batching),
-     .fallback = "false",
-     .help = "-db: send each message on its own instead of in batches."},
-    {.name = "chunking",
-     .type = RT_OPTION_BOOL,
-     AT(chunking),
-     .fallback = "false",
-     .help = "-ch: split messages that are larger than the broker allows. Disables batching."},
-    {.name = "payloadKind",
-     .type = RT_OPTION_CHOICE,
-     AT(payload_kind),
-     .fallback = "identical",
-     .choices = payload_kinds,
-     .help = "Content of the messages: the same letters in each, as pulsar-perf sends them; "
-             "distinct random bytes, like compressed or encrypted data; or distinct JSON events. "
-             "Servers compress identical messages away, so plan with one of the others."},
-    {.name = "payloadFile",
-     .type = RT_OPTION_TEXT,
-     AT(payload_file),
-     .fallback = "",
-     .help = "-f: file with messages. Each sent message is chosen from them at random."},
-    {.name = "payloadDelimiter",
-     .type = RT_OPTION_TEXT,
-     AT(delimiter),
-     .fallback = "\\n",
-     .help = "-e: text between the messages of --payload-file."},
-    {.name = "messageKeyGenerationMode",
-     .type = RT_OPTION_CHOICE,
-     AT(keys),
-     .fallback = "none",
-     .choices = key_modes,
-     .help = "-mk: keys of the messages: none, ascending numbers or random numbers."},
-    {.name = "numKeys",
-     NUMBER(key_count, "0", 0),
-     .help = "Number of different keys. The keys are numbers below it. 0 is no limit."},
-    {.name = "delay",
-     NUMBER(delay_s, "0", 0),
-     .help = "-d: seconds after which a sent message is delivered to consumers."},
-    {.name = "setEventTime",
-     .type = RT_OPTION_BOOL,
-     AT(has_event_time),
-     .fallback = "false",
-     .help = "-set: set the event time of each message to the current time."},
-    {.name = "accessMode",
-     .type = RT_OPTION_CHOICE,
-     AT(access_mode),
-     .fallback = "Shared",
-     .choices = access_modes,
-     .help = "-am: access mode of the producers."},
-    {.name = "sendTimeout",
-     TIME(send_timeout_s, "0", RT_NS_PER_S),
-     .help =
-         "Time after which a message that was not acknowledged counts as failed. 0 is no limit."},
-    {.name = "numMessagePerTransaction",
-     NUMBER(txn_messages, "0", 0),
-     .help = "-nmt: number of messages that are sent in one transaction. 0 sends them without "
-             "transactions."},
-    {.name = "exitOnFailure",
-     .type = RT_OPTION_BOOL,
-     AT(exits_on_failure),
-     .fallback = "false",
-     .help = "-ef: end the test when a message fails."},
-    {.name = "reportInterval",
-     TIME(report_s, "10", RT_NS_PER_S),
-     .help = "Time between two reports. On a terminal it is one second, except with --json."},
-    {.name = "histogramFile",
-     .type = RT_OPTION_TEXT,
-     AT(histogram),
-     .fallback = "",
-     .help = "File for the distribution of latencies, in the format of HdrHistogram's plotter."},
-    {.name = "json",
-     .type = RT_OPTION_BOOL,
-     AT(json),
-     .fallback = "false",
-     .help = "Print each report as a JSON object."},
+    INT_OPTION("rate", AT(rate), "100", 0, INT64_MAX,
+               "-r: number of messages per second, over all topics. 0 is no limit. Latencies count "
+               "from the time at which a message is due, so a server that stalls cannot hide it."),
+    SIZE_OPTION("size", AT(size), "1024", 0, 1 << 28, "-s: size of a message."),
+    INT_OPTION("numMessages", AT(messages), "0", 0, INT64_MAX,
+               "-m: number of messages after which the test ends. 0 is no limit."),
+    DURATION_OPTION("testDuration", AT(duration_s), "0", RT_NS_PER_S, 0, PERF_DURATION_MAX,
+                    "-time: duration of the test. 0 is no limit."),
+    DURATION_OPTION("warmupTime", AT(warmup_s), "1", RT_NS_PER_S, 0, PERF_DURATION_MAX,
+                    "Time at the start of the test in which latencies are not measured."),
+    INT_OPTION(
+        "numTopics", AT(topics), "1", 1, INT64_MAX,
+        "-t: number of topics. If there are several, their names are TOPIC-0, TOPIC-1 and so on."),
+    INT_OPTION("numProducers", AT(producers), "1", 1, INT64_MAX,
+               "-n: number of producers per topic."),
+    TEXT_OPTION("producerName", AT(producer_name), "",
+                "-pn: name of the producer. If there are several, their names start with it."),
+    CHOICE_OPTION("compression", AT(compression), "NONE", compressions,
+                  "-z: compression of the messages."),
+    INT_OPTION("maxOutstanding", AT(pending), "1000", 1, INT64_MAX,
+               "-o: maximum number of unacknowledged messages per producer and partition."),
+    DURATION_OPTION("batchTimeWindow", AT(batch_ms), "1", RT_NS_PER_MS, 0, PERF_DURATION_MAX,
+                    "-b: longest time that a message waits for more messages of its batch."),
+    INT_OPTION("batchMaxMessages", AT(batch_messages), "1000", 1, INT64_MAX,
+               "-bm: maximum number of messages in a batch."),
+    SIZE_OPTION("batchMaxBytes", AT(batch_bytes), "128K", 1, 1 << 28,
+                "-bb: maximum size of a batch."),
+    BOOL_OPTION("disableBatching", AT(no_batching), "false",
+                "-db: send each message on its own instead of in batches."),
+    BOOL_OPTION("chunking", AT(chunking), "false",
+                "-ch: split messages that are larger than the broker allows. Disables batching."),
+    CHOICE_OPTION(
+        "payloadKind", AT(payload_kind), "identical", payload_kinds,
+        "Content of the messages: the same letters in each, as pulsar-perf sends them; distinct "
+        "random bytes, like compressed or encrypted data; or distinct JSON events. Servers "
+        "compress identical messages away, so plan with one of the others."),
+    TEXT_OPTION("payloadFile", AT(payload_file), "",
+                "-f: file with messages. Each sent message is chosen from them at random."),
+    TEXT_OPTION("payloadDelimiter", AT(delimiter), "\\n",
+                "-e: text between the messages of --payload-file."),
+    CHOICE_OPTION("messageKeyGenerationMode", AT(keys), "none", key_modes,
+                  "-mk: keys of the messages: none, ascending numbers or random numbers."),
+    INT_OPTION("numKeys", AT(key_count), "0", 0, INT64_MAX,
+               "Number of different keys. The keys are numbers below it. 0 is no limit."),
+    INT_OPTION("delay", AT(delay_s), "0", 0, INT64_MAX,
+               "-d: seconds after which a sent message is delivered to consumers."),
+    BOOL_OPTION("setEventTime", AT(has_event_time), "false",
+                "-set: set the event time of each message to the current time."),
+    CHOICE_OPTION("accessMode", AT(access_mode), "Shared", access_modes,
+                  "-am: access mode of the producers."),
+    DURATION_OPTION(
+        "sendTimeout", AT(send_timeout_s), "0", RT_NS_PER_S, 0, PERF_DURATION_MAX,
+        "Time after which a message that was not acknowledged counts as failed. 0 is no limit."),
+    INT_OPTION("numMessagePerTransaction", AT(txn_messages), "0", 0, INT64_MAX,
+               "-nmt: number of messages that are sent in one transaction. 0 sends them without "
+               "transactions."),
+    BOOL_OPTION("exitOnFailure", AT(exits_on_failure), "false",
+                "-ef: end the test when a message fails."),
+    DURATION_OPTION(
+        "reportInterval", AT(report_s), "10", RT_NS_PER_S, 0, PERF_DURATION_MAX,
+        "Time between two reports. On a terminal it is one second, except with --json."),
+    TEXT_OPTION("histogramFile", AT(histogram), "",
+                "File for the distribution of latencies, in the format of HdrHistogram's plotter."),
+    BOOL_OPTION("json", AT(json), "false", "Print each report as a JSON object."),
     PULSAR_ACCESS_OPTIONS,
 };
-static const struct rt_option_table table = {
-    .name = "perf produce", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table table = OPTION_TABLE("perf produce", options);
 
-static const struct pulsar_short shorts[] = {
+static const struct cli_alias aliases[] = {
     {"-r", "--rate"},
     {"-s", "--size"},
     {"-m", "--num-messages"},
@@ -191,6 +120,7 @@ static const struct pulsar_short shorts[] = {
     {"-ef", "--exit-on-failure"},
     {"-nmt", "--num-message-per-transaction"},
     {"-u", "--service-url"},
+    {0},
 };
 
 struct load;
@@ -533,8 +463,7 @@ static int run_produce(const struct cli_call *call) {
     struct load *load = RT_NEW(struct load);
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
     size_t count = 0;
-    int status = pulsar_config_load(call, "perf produce", shorts,
-                                    sizeof(shorts) / sizeof(shorts[0]), &config, rest, &count);
+    int status = pulsar_config_load(call, "perf produce", &config, rest, &count);
     load->config = &config;
     if (!status) {
         status = load_run(load, rest, count);
@@ -558,5 +487,6 @@ const struct cli_command cli_command_perf_produce = {
         "Takes the flags of 'pulsar-perf produce'. Example:\n"
         "  geminga perf produce my-topic -r 0 -s 1K --payload-kind random -time 10s",
     .options = &table,
+    .aliases = aliases,
     .run = run_produce,
 };

@@ -38,7 +38,7 @@ static int pairing_end(struct region_run *run, struct pair_call *call) {
 // Appends a NUL.
 static void progress_describe(const struct pair_call *call, struct rt_buf *text) {
     const char *problem = call->value ? rt_json_text_of(call->value, "problem") : call->why;
-    const json_int_t behind = pair_number(call->value, "bytesBehind");
+    const json_int_t behind = rt_json_integer_of(call->value, "bytesBehind");
     rt_buf_clear(text);
     if (behind) status_size_print((double)behind, text);
     if (behind) rt_buf_print(text, " remain%s", *problem ? "; " : "");
@@ -81,7 +81,7 @@ static int seed_follow(struct region_run *run, struct pair_call *call) {
         rt_buf_fini(&progress);
         if (status) return status;
     }
-    const json_int_t time_ms = pair_number(json_object_get(call->value, "cut"), "timeMs");
+    const json_int_t time_ms = rt_json_integer_of(json_object_get(call->value, "cut"), "timeMs");
     pair_say(run, "The standby has everything that was confirmed before %s, and follows %s.",
              pair_time_text(time_ms, &run->arena), rt_json_text_of(call->value, "partnerUrl"));
     return pair_succeed(run, call->value);
@@ -141,18 +141,18 @@ static int run_standby(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_TEXT("active", active,
+    TEXT_OPTION("active", REGION_AT(active), "",
                 "URL of the primary's admin API. The cluster at --url becomes its standby."),
-    REGION_SWITCH("discard", discards,
-                  "Let a fenced cluster become the standby, and lose what only it has."),
-    REGION_SWITCH("noWait", skips_wait, "Do not wait for the end of the seed."),
+    BOOL_OPTION("discard", REGION_AT(discards), "false",
+                "Let a fenced cluster become the standby, and lose what only it has."),
+    BOOL_OPTION("noWait", REGION_AT(skips_wait), "false", "Do not wait for the end of the seed."),
     REGION_TIMEOUT("0", 0, 365 * 24 * 3600,
                    "Longest wait for the end of the seed, in seconds; 0 is no limit."),
-    REGION_SWITCH("off", is_off, "End the pairing. --url is the primary."),
+    BOOL_OPTION("off", REGION_AT(is_off), "false", "End the pairing. --url is the primary."),
     REGION_JSON,
     REGION_KEY_FILE,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_standby = {
     .name = "standby",

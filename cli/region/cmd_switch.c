@@ -57,8 +57,8 @@ static int target_find(struct switching *self) {
                     rt_json_text_of(own, "region"), rt_json_text_of(partner, "region"));
     self->target = is_named(own, to) ? &self->own : &self->partner;
     self->source = is_named(own, to) ? &self->partner : &self->own;
-    self->epoch = pair_number(self->source->value, "epoch");
-    self->fork_ms = pair_number(self->target->value, "forkMs");
+    self->epoch = rt_json_integer_of(self->source->value, "epoch");
+    self->fork_ms = rt_json_integer_of(self->target->value, "forkMs");
     return CLI_OK;
 }
 
@@ -90,7 +90,7 @@ static int order_send(struct switching *self) {
 
 static int success_print(struct switching *self) {
     const char *to = self->run->flags.to;
-    const json_int_t fork_ms = pair_number(self->target->value, "forkMs");
+    const json_int_t fork_ms = rt_json_integer_of(self->target->value, "forkMs");
     if (fork_ms != self->fork_ms)
         return FAIL(self, "%s serves, but by a promotion: it has only what was confirmed before %s",
                     to, pair_time_text(fork_ms, &self->run->arena));
@@ -111,7 +111,7 @@ static int outcome_await(struct switching *self) {
         if (is_handed_over || !pair_call_send(run, self->source)) continue;
         is_handed_over = has_role(self->source, "standby");
         if (has_role(self->source, "primary") &&
-            pair_number(self->source->value, "epoch") == self->epoch)
+            rt_json_integer_of(self->source->value, "epoch") == self->epoch)
             return FAIL(self,
                         "the switch was aborted or took too long, and was given up; %s stays "
                         "the primary",
@@ -127,7 +127,7 @@ static int outcome_await(struct switching *self) {
 
 static int primary_confirm(struct switching *self) {
     const char *to = self->run->flags.to;
-    if (self->epoch > pair_number(self->target->value, "epoch"))
+    if (self->epoch > rt_json_integer_of(self->target->value, "epoch"))
         return FAIL(self, "%s was the primary, but its standby was promoted", to);
     if (pair_is(self->target->value, "isWaiting"))
         return FAIL(self,
@@ -151,7 +151,7 @@ static int switch_perform(struct switching *self) {
     // The source may have handed over already, in response to an earlier command.
     const bool is_under_way = has_role(self->source, "standby") &&
                               (has_role(self->target, "promoting") ||
-                               self->epoch > pair_number(self->target->value, "epoch"));
+                               self->epoch > rt_json_integer_of(self->target->value, "epoch"));
     if (is_under_way) return outcome_await(self);
     if (!has_role(self->target, "standby"))
         return FAIL(self, "the role of %s is %s, and not standby", to,
@@ -214,15 +214,16 @@ static int run_switch(const struct cli_call *call) {
 }
 
 static const struct rt_option options[] = {
-    REGION_TEXT("to", to, "The geminga.regionName of the standby."),
-    REGION_SWITCH("abort", aborts, "End a switch whose primary has not handed over yet."),
+    TEXT_OPTION("to", REGION_AT(to), "", "The geminga.regionName of the standby."),
+    BOOL_OPTION("abort", REGION_AT(aborts), "false",
+                "End a switch whose primary has not handed over yet."),
     REGION_TIMEOUT("60", 1, 3600,
                    "Longest wait for the standby to catch up, in seconds. A primary that has "
                    "stopped serves again if it has not handed over within as long."),
     REGION_JSON,
     REGION_KEY_FILE,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table table = REGION_TABLE(options);
+static const struct rt_option_table table = OPTION_TABLE("region", options);
 
 const struct cli_command region_command_switch = {
     .name = "switch",

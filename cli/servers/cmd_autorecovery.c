@@ -1,26 +1,24 @@
 // `geminga autorecovery`: replicates the ledgers of lost bookies to other bookies.
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "bookie/client/autorecovery/autorecovery.h"
 #include "bookie/server/node/bk_config.h"
 #include "cli/servers/cmd_autorecovery.h"
 #include "cli/servers/open_ports.h"
-#include "cli/servers/serving.h"
+#include "cli/servers/process.h"
 #include "cli/shared/command.h"
 #include "runtime/address.h"
+#include "runtime/config/option_rows.h"
 #include "runtime/host.h"
 #include "runtime/http/http.h"
 #include "runtime/http/http_gate.h"
 #include "runtime/http/metrics_http.h"
-#include "runtime/latch.h"
 #include "runtime/log.h"
-#include "runtime/real/real.h"
 
 static const char command_name[] = "autorecovery";
 
-enum { IDLE_MS = 1000, FAILED_MS = 5000, STOP_MS = 10000, MS = 1000000, DAY_S = 86400 };
+enum { IDLE_MS = 1000, FAILED_MS = 5000, STOP_MS = 10000, DAY_S = 86400 };
 
 struct settings {
     char *metadata_uri, *zk_servers, *zk_root;
@@ -35,145 +33,81 @@ struct settings {
     int64_t bookie_port;
 };
 
-#define OPTION_AT(field) .offset = offsetof(struct settings, field)
-#define SPAN(key, field, standard, unit, least, text)                                    \
-    {                                                                                    \
-        .name = key, .type = RT_OPTION_DURATION, OPTION_AT(field), .fallback = standard, \
-        .unit_ns = (unit), .min = least, .max = INT32_MAX, .help = text                  \
-    }
+#define AT(member) offsetof(struct settings, member)
 
 static const struct rt_option options[] = {
-    {.name = "metadataServiceUri",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(metadata_uri),
-     .fallback = "",
-     .help =
-         "Metadata service and path of the ledgers, such as zk+hierarchical://host:2181/ledgers."},
-    {.name = "zkServers",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(zk_servers),
-     .fallback = "localhost:2181",
-     .help = "Metadata servers, with commas. Used if metadataServiceUri is not set."},
-    {.name = "zkLedgersRootPath",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(zk_root),
-     .fallback = "/ledgers",
-     .help = "Path of the ledgers in the metadata service. Used if metadataServiceUri is not set."},
-    SPAN("zkTimeout", zk_timeout_ms, "10000", MS, 1, "Session timeout with the metadata service."),
-    SPAN(
-        "lostBookieRecoveryDelay", lost_delay_s, "30", RT_NS_PER_S, 0,
+    TEXT_OPTION(
+        "metadataServiceUri", AT(metadata_uri), "",
+        "Metadata service and path of the ledgers, such as zk+hierarchical://host:2181/ledgers."),
+    TEXT_OPTION("zkServers", AT(zk_servers), "localhost:2181",
+                "Metadata servers, with commas. Used if metadataServiceUri is not set."),
+    TEXT_OPTION(
+        "zkLedgersRootPath", AT(zk_root), "/ledgers",
+        "Path of the ledgers in the metadata service. Used if metadataServiceUri is not set."),
+    DURATION_OPTION("zkTimeout", AT(zk_timeout_ms), "10000", RT_NS_PER_MS, 1, INT32_MAX,
+                    "Session timeout with the metadata service."),
+    DURATION_OPTION(
+        "lostBookieRecoveryDelay", AT(lost_delay_s), "30", RT_NS_PER_S, 0, INT32_MAX,
         "Time to wait for a single lost bookie to return before its entries are replicated again."),
-    SPAN("auditorPeriodicBookieCheckInterval", interval_s, "86400", RT_NS_PER_S, 1,
-         "Interval at which all ledgers are checked for lost bookies."),
-    SPAN("auditorPeriodicCheckInterval", check_interval_s, "604800", RT_NS_PER_S, 0,
-         "Interval at which bookies are asked whether they have the entries of their ledgers. 0 "
-         "disables this check."),
-    {.name = "auditorPeriodicPlacementPolicyCheckInterval",
-     .type = RT_OPTION_INT,
-     OPTION_AT(placement_interval_s),
-     .fallback = "0",
-     .unit_ns = RT_NS_PER_S,
-     .min = -1,
-     .max = INT32_MAX,
-     .help = "Interval at which closed ledgers are checked for replicas in too few racks. 0 and -1 "
-             "disable this check."},
-    {.name = "repairedPlacementPolicyNotAdheringBookieEnabled",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(placement_repaired),
-     .fallback = "false",
-     .help = "Move replicas of ledgers that are in too few racks to other racks."},
-    SPAN("openLedgerRereplicationGracePeriod", open_grace_ms, "30000", MS, 0,
-         "Time that the writer of an open ledger has to replace a lost bookie itself."),
-    SPAN("lockReleaseOfFailedLedgerGracePeriod", failed_grace_ms, "300000", MS, 1,
-         "Longest time until the repair of a ledger is tried again after a failure."),
-    {.name = "ensemblePlacementPolicy",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(placement_policy),
-     .fallback = "org.apache.bookkeeper.client.RackawareEnsemblePlacementPolicy",
-     .help = "Policy that selects bookies for new replicas: RackawareEnsemblePlacementPolicy, "
-             "RegionawareEnsemblePlacementPolicy or DefaultEnsemblePlacementPolicy."},
-    {.name = "reppDnsResolverClass",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(rack_resolver),
-     .fallback = "org.apache.pulsar.bookie.rackawareness.BookieRackAffinityMapping",
-     .help = "Source of the racks of bookies. Pulsar's BookieRackAffinityMapping reads them from "
-             "the metadata service. With any other class all bookies are in one rack."},
-    {.name = "minNumRacksPerWriteQuorum",
-     .type = RT_OPTION_INT,
-     OPTION_AT(racks_min),
-     .fallback = "2",
-     .min = 1,
-     .max = 1000,
-     .help = "Number of racks that the replicas of an entry are spread over, if there are enough "
-             "racks."},
-    {.name = "enforceMinNumRacksPerWriteQuorum",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(racks_enforced),
-     .fallback = "false",
-     .help = "Create no replica if the entry would have replicas in fewer racks than "
-             "minNumRacksPerWriteQuorum."},
-    {.name = "replicationRateByBytes",
-     .type = RT_OPTION_SIZE,
-     OPTION_AT(bytes_per_s),
-     .fallback = "0",
-     .help = "Maximum number of bytes that are copied per second. 0 is no limit."},
-    {.name = "rereplicationEntryBatchSize",
-     .type = RT_OPTION_INT,
-     OPTION_AT(entries_max),
-     .fallback = "1024",
-     .min = 1,
-     .max = INT32_MAX,
-     .help = "Maximum number of entries of a ledger that are copied at the same time, up to 1024. "
-             "32 ledgers are copied side by side."},
-    {.name = "useV2WireProtocol",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(v2),
-     .fallback = "true",
-     .help = "Copy entries with version 2 of the BookKeeper protocol instead of version 3."},
-    {.name = "bookieId",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(bookie_id),
-     .fallback = "",
-     .help =
-         "Name of this process in the metadata service, as the auditor and in locks. Without it "
-         "this is its address and bookiePort."},
-    {.name = "advertisedAddress",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(advertised_address),
-     .fallback = "",
-     .help =
-         "Address in the name of this process. Without it this is an address of this computer."},
-    {.name = "bookiePort",
-     .type = RT_OPTION_INT,
-     OPTION_AT(bookie_port),
-     .fallback = "3181",
-     .max = 65535,
-     .help = "Port in the name of this process, which opens no such port. BookKeeper's tools show "
-             "the auditor as host:port."},
-    {.name = "httpServerEnabled",
-     .type = RT_OPTION_BOOL,
-     OPTION_AT(http_enabled),
-     .fallback = "false",
-     .help = "Open an HTTP port with /metrics and /heartbeat."},
-    {.name = "httpServerPort",
-     .type = RT_OPTION_INT,
-     OPTION_AT(http_port),
-     .fallback = "8080",
-     .max = 65535,
-     .help = "Port for HTTP. 0 takes a free port."},
-    {.name = "httpServerHost",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(http_host),
-     .fallback = "0.0.0.0",
-     .help = "Address that the HTTP port listens on."},
-    {.name = "geminga.httpAllowedOrigins",
-     .type = RT_OPTION_TEXT,
-     OPTION_AT(http_allowed_origins),
-     .fallback = "",
-     .help =
-         "Web pages of other sites that may use the HTTP port, and further names of a port on a "
-         "loopback address, with commas: origins such as https://app.example:8443, host names, or "
-         "*."},
+    DURATION_OPTION("auditorPeriodicBookieCheckInterval", AT(interval_s), "86400", RT_NS_PER_S, 1,
+                    INT32_MAX, "Interval at which all ledgers are checked for lost bookies."),
+    DURATION_OPTION("auditorPeriodicCheckInterval", AT(check_interval_s), "604800", RT_NS_PER_S, 0,
+                    INT32_MAX,
+                    "Interval at which bookies are asked whether they have the entries of their "
+                    "ledgers. 0 disables this check."),
+    INT_OPTION("auditorPeriodicPlacementPolicyCheckInterval", AT(placement_interval_s), "0", -1,
+               INT32_MAX,
+               "Interval at which closed ledgers are checked for replicas in too few racks. 0 and "
+               "-1 disable this check.",
+               .unit_ns = RT_NS_PER_S),
+    BOOL_OPTION("repairedPlacementPolicyNotAdheringBookieEnabled", AT(placement_repaired), "false",
+                "Move replicas of ledgers that are in too few racks to other racks."),
+    DURATION_OPTION("openLedgerRereplicationGracePeriod", AT(open_grace_ms), "30000", RT_NS_PER_MS,
+                    0, INT32_MAX,
+                    "Time that the writer of an open ledger has to replace a lost bookie itself."),
+    DURATION_OPTION("lockReleaseOfFailedLedgerGracePeriod", AT(failed_grace_ms), "300000",
+                    RT_NS_PER_MS, 1, INT32_MAX,
+                    "Longest time until the repair of a ledger is tried again after a failure."),
+    TEXT_OPTION("ensemblePlacementPolicy", AT(placement_policy),
+                "org.apache.bookkeeper.client.RackawareEnsemblePlacementPolicy",
+                "Policy that selects bookies for new replicas: RackawareEnsemblePlacementPolicy, "
+                "RegionawareEnsemblePlacementPolicy or DefaultEnsemblePlacementPolicy."),
+    TEXT_OPTION("reppDnsResolverClass", AT(rack_resolver),
+                "org.apache.pulsar.bookie.rackawareness.BookieRackAffinityMapping",
+                "Source of the racks of bookies. Pulsar's BookieRackAffinityMapping reads them "
+                "from the metadata service. With any other class all bookies are in one rack."),
+    INT_OPTION("minNumRacksPerWriteQuorum", AT(racks_min), "2", 1, 1000,
+               "Number of racks that the replicas of an entry are spread over, if there are enough "
+               "racks."),
+    BOOL_OPTION("enforceMinNumRacksPerWriteQuorum", AT(racks_enforced), "false",
+                "Create no replica if the entry would have replicas in fewer racks than "
+                "minNumRacksPerWriteQuorum."),
+    SIZE_OPTION("replicationRateByBytes", AT(bytes_per_s), "0", 0, 0,
+                "Maximum number of bytes that are copied per second. 0 is no limit."),
+    INT_OPTION("rereplicationEntryBatchSize", AT(entries_max), "1024", 1, INT32_MAX,
+               "Maximum number of entries of a ledger that are copied at the same time, up to "
+               "1024. 32 ledgers are copied side by side."),
+    BOOL_OPTION("useV2WireProtocol", AT(v2), "true",
+                "Copy entries with version 2 of the BookKeeper protocol instead of version 3."),
+    TEXT_OPTION("bookieId", AT(bookie_id), "",
+                "Name of this process in the metadata service, as the auditor and in locks. "
+                "Without it this is its address and bookiePort."),
+    TEXT_OPTION(
+        "advertisedAddress", AT(advertised_address), "",
+        "Address in the name of this process. Without it this is an address of this computer."),
+    INT_OPTION("bookiePort", AT(bookie_port), "3181", 0, 65535,
+               "Port in the name of this process, which opens no such port. BookKeeper's tools "
+               "show the auditor as host:port."),
+    BOOL_OPTION("httpServerEnabled", AT(http_enabled), "false",
+                "Open an HTTP port with /metrics and /heartbeat."),
+    INT_OPTION("httpServerPort", AT(http_port), "8080", 0, 65535,
+               "Port for HTTP. 0 takes a free port."),
+    TEXT_OPTION("httpServerHost", AT(http_host), "0.0.0.0",
+                "Address that the HTTP port listens on."),
+    TEXT_OPTION("geminga.httpAllowedOrigins", AT(http_allowed_origins), "",
+                "Web pages of other sites that may use the HTTP port, and further names of a port "
+                "on a loopback address, with commas: origins such as https://app.example:8443, "
+                "host names, or *."),
 };
 enum { OPTION_COUNT = sizeof(options) / sizeof(options[0]) };
 
@@ -182,16 +116,13 @@ static_assert(RECOVERY_DELAY_DEFAULT_MS == 30000, "the default of lostBookieReco
 static const struct rt_option_table table = {
     .name = "autorecovery", .options = options, .count = OPTION_COUNT};
 
-struct process;
-
 enum { RECOVERER_ID_SIZE = 512 };
 
 // Everything that a process needs to run auto-recovery, alone or beside a bookie.
 struct cli_recovery {
     struct settings settings;
-    // Called when the metadata service refuses us; may be NULL.
-    void (*refused)(struct cli_recovery *recovery);
-    struct process *process;  // used by `refused`
+    // Fails if the metadata service refuses us. NULL beside a bookie.
+    struct cli_process *process;
     struct autorecovery autorecovery;
     struct autorecovery_options options;
     char id[RECOVERER_ID_SIZE];
@@ -199,20 +130,13 @@ struct cli_recovery {
 };
 
 struct process {
+    struct cli_process base;
     struct bookie_config bookie;  // only its TLS, logins and port for metrics are used
     struct cli_recovery *recovery;
-    struct rt_log *log;
-    struct rt_machine *machine;
-    struct rt_signals signals;
-    struct rt_task start, closed, refused;
-    struct rt_timer limit;
-    struct rt_latch *stopped;
-    struct rt_why why;
-    rt_err err;
+    struct rt_task closed;
     struct rt_http_server *http, *metrics_tls;
     struct rt_http_gate http_gate;
     struct rt_http_closing http_closing;
-    bool is_stopping, is_over, is_closed, has_failed;
 };
 
 // HTTP
@@ -229,8 +153,8 @@ static const struct rt_http_route routes[] = {
 static rt_err http_open(struct process *p) {
     char address[300];
     const struct settings *settings = &p->recovery->settings;
-    rt_err err = rt_metrics_port_open_now(&p->bookie.values.metrics_tls, p->machine->loops[0],
-                                          &p->metrics_tls, &p->why);
+    rt_err err = rt_metrics_port_open_now(&p->bookie.values.metrics_tls, p->base.loop,
+                                          &p->metrics_tls, &p->base.why);
     if (err || !settings->http_enabled) return err;
     rt_address_print(address, sizeof(address), "tcp", settings->http_host,
                      (unsigned)settings->http_port);
@@ -238,31 +162,14 @@ static rt_err http_open(struct process *p) {
                                          .route_count = sizeof(routes) / sizeof(routes[0]),
                                          .sites = {.own_name = settings->advertised_address,
                                                    .allowed = settings->http_allowed_origins}};
-    err = rt_http_gate_open(&p->http_gate, p->machine->loops[0], address, &p->http, &p->why);
-    return err ? rt_why_prefix(&p->why, err, "httpServerPort") : RT_OK;
+    err = rt_http_gate_open(&p->http_gate, p->base.loop, address, &p->http, &p->base.why);
+    return err ? rt_why_prefix(&p->base.why, err, "httpServerPort") : RT_OK;
 }
 
 // STOPPING: waits for the step in progress, but at most STOP_MS.
 
-// Lets the main thread end the process. After the first call the loop does not touch the latch
-// again, because the main thread frees it.
-static void process_end(struct process *p, bool is_closed) {
-    if (p->is_over) return;
-    p->is_over = true;
-    p->is_closed = is_closed;
-    rt_latch_open(p->stopped);
-}
-
 static void on_all_closed(struct rt_task *task) {
-    struct process *p = rt_container_of(task, struct process, closed);
-    rt_timer_cancel(&p->limit);
-    process_end(p, true);
-}
-
-static void stop_timeout_fire(struct rt_timer *timer) {
-    struct process *p = rt_container_of(timer, struct process, limit);
-    rt_log_warn(command_name, "stopped before the current operation was complete");
-    process_end(p, false);
+    cli_process_end(&rt_container_of(task, struct process, closed)->base, true);
 }
 
 static void next_server_close(struct rt_http_closing *closing) {
@@ -274,39 +181,19 @@ static void next_server_close(struct rt_http_closing *closing) {
     rt_http_server_close(server, closing);
 }
 
-static void stop(struct process *p) {
-    if (p->is_stopping) return;
-    p->is_stopping = true;
+static void stop(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
     rt_task_init(&p->closed, on_all_closed, "autorecovery.closed");
-    rt_timer_init(&p->limit, p->machine->loops[0], stop_timeout_fire, "autorecovery.limit");
-    rt_timer_after(&p->limit, STOP_MS * RT_NS_PER_MS);
+    cli_process_limit_stop(base, STOP_MS, "stopped before the current operation was complete");
     next_server_close(&p->http_closing);
-}
-
-static void on_stop(struct rt_signals *signals, int number) {
-    rt_log_info(command_name, "stopping signal=%d", number);
-    stop(rt_container_of(signals, struct process, signals));
-}
-
-static void on_stop_task(struct rt_task *task) {
-    stop(rt_container_of(task, struct process, refused));
-}
-
-static void on_recovery_refused(struct cli_recovery *recovery) {
-    struct process *p = recovery->process;
-    if (p->has_failed) return;
-    p->has_failed = true;
-    rt_task_init(&p->refused, on_stop_task, "autorecovery.refused");
-    rt_defer(p->machine->loops[0], &p->refused);
 }
 
 // RUNNING
 
-static void on_start(struct rt_task *task) {
-    struct process *p = rt_container_of(task, struct process, start);
-    p->recovery->process = p;
-    p->recovery->refused = on_recovery_refused;
-    p->err = cli_recovery_start(p->recovery, NULL, p->machine->loops[0], &p->why);
+static rt_err recovery_start(struct cli_process *base) {
+    struct process *p = rt_container_of(base, struct process, base);
+    p->recovery->process = base;
+    return cli_recovery_start(p->recovery, NULL, base->loop, &base->why);
 }
 
 static void open_ports_log(const struct process *p, unsigned http_port) {
@@ -317,26 +204,18 @@ static void open_ports_log(const struct process *p, unsigned http_port) {
 }
 
 static rt_err serve(struct process *p, const struct rt_config_source *source) {
-    rt_err err = cli_log_open(source, &p->log, &p->why);
-    const struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = p->log};
-    if (!err) err = rt_real_open(&machine, &p->machine, &p->why);
+    const struct rt_real_options machine = {.loop_count = 1, .worker_count = 1};
+    rt_err err = cli_process_open(&p->base, source, machine);
+    if (!err) err = http_open(p);
     if (err) return err;
-    err = http_open(p);
-    if (err) return err;
-    p->stopped = rt_latch_new();
-    p->signals = (struct rt_signals){.on_stop = on_stop};
     const unsigned http_port = p->http ? rt_http_server_port(p->http) : 0;
-    rt_real_start(p->machine);
-    rt_task_init(&p->start, on_start, command_name);
-    rt_real_call(p->machine->loops[0], &p->start);
-    if (p->err) return p->err;
-    rt_signals_start(&p->signals, p->machine->loops[0]);
+    err = cli_process_start(&p->base, recovery_start);
+    if (err) return err;
     open_ports_log(p, http_port);
     printf("geminga autorecovery is running metadata=%s%s pid=%d http=%u\n", p->recovery->servers,
            p->recovery->root, rt_process_id(), http_port);
     fflush(stdout);
-    cli_serve_until(p->stopped, p->machine);
-    rt_signals_stop(&p->signals);
+    cli_process_wait(&p->base);
     return RT_OK;
 }
 
@@ -362,7 +241,7 @@ static rt_err settings_load(struct settings *settings, const struct rt_config_so
 static void on_refused(struct autorecovery *autorecovery, const char *problem) {
     struct cli_recovery *self = rt_container_of(autorecovery, struct cli_recovery, autorecovery);
     fprintf(stderr, "geminga autorecovery: %s\n", problem);
-    if (self->refused) self->refused(self);
+    if (self->process) cli_process_fail(self->process);
 }
 
 static rt_err spread_fill(struct cli_recovery *self, struct rt_why *why) {
@@ -446,28 +325,22 @@ static void security_set(struct cli_recovery *self, const struct bookie_config *
     self->options.access.bookie_tls = bookie_config_client_tls(bookie);
 }
 
-static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
-    (void)extra, (void)key, (void)value, (void)why;
-    return true;
-}
-
 // A process of its own takes TLS and logins from the file and the environment, as a bookie does.
 // Warnings about the file were printed when the keys of auto-recovery were read.
 static rt_err security_load(struct process *p, const struct rt_config_source *source) {
-    struct rt_config_extra extra = {.take = any_key_accept};
+    struct rt_config_extra extra = {.take = cli_accept_any_key};
     const struct rt_config_source keys = {
         .file = source->file, .environment = source->environment, .extra = &extra};
     struct rt_config_report report = {0};
     rt_err err = rt_config_load(&bookie_options, &p->bookie.values, &keys, &report, NULL, NULL);
     if (err) cli_print_report(command_name, &report);
     rt_config_report_fini(&report);
-    if (err) return rt_why_set(&p->why, err, "the keys for TLS and logins cannot be read");
+    if (err) return rt_why_set(&p->base.why, err, "the keys for TLS and logins cannot be read");
     p->bookie.root = rt_strdup(p->recovery->root);
-    err = bookie_config_security_finish(&p->bookie, &p->why);
+    err = bookie_config_security_finish(&p->bookie, &p->base.why);
     if (err) return err;
     security_set(p->recovery, &p->bookie);
-    return bookie_config_client_check_now(&p->bookie, &p->why);
+    return bookie_config_client_check_now(&p->bookie, &p->base.why);
 }
 
 rt_err cli_recovery_load(const struct rt_config_source *source, const struct bookie_config *bookie,
@@ -499,29 +372,22 @@ void cli_recovery_free(struct cli_recovery *recovery) {
 
 static int serve_with(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
+    p->base = (struct cli_process){.name = command_name, .stop = stop};
     rt_signals_block();
     struct rt_config_report report = {0};
-    rt_err err = recovery_load(source, &p->recovery, &report, &p->why);
+    rt_err err = recovery_load(source, &p->recovery, &report, &p->base.why);
     bool is_refused = err && report.errors;
     cli_print_report(command_name, &report);
     rt_config_report_fini(&report);
     if (is_refused) return CLI_USAGE;
     if (!err) err = security_load(p, source);
     if (!err) err = serve(p, source);
-    if (err) {
-        fprintf(stderr, "geminga autorecovery: %s\n", p->why.text);
-        return CLI_FAILED;
-    }
-    const int result = p->has_failed ? CLI_FAILED : CLI_OK;
-    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
-    if (!p->is_closed) quick_exit(result);
-    rt_real_close(p->machine);
-    rt_log_close(p->log);
-    rt_latch_free(p->stopped);
+    if (err) return cli_process_refuse(&p->base);
+    const int status = cli_process_close(&p->base);
     cli_recovery_free(p->recovery);
     bookie_config_fini(&p->bookie);
     rt_free(p);
-    return result;
+    return status;
 }
 
 static int run_autorecovery(const struct cli_call *call) {

@@ -17,6 +17,7 @@
 #include "cli/servers/standalone_listeners.h"
 #include "cli/servers/standalone_options.h"
 #include "cli/shared/command.h"
+#include "runtime/address.h"
 #include "runtime/config/config_stated.h"
 #include "runtime/host.h"
 #include "runtime/latch.h"
@@ -141,15 +142,9 @@ static int config_open(struct process *p) {
     return err ? CLI_FAILED : CLI_OK;
 }
 
-static bool any_key_accept(struct rt_config_extra *extra, const char *key, const char *value,
-                           struct rt_why *why) {
-    (void)extra, (void)key, (void)value, (void)why;
-    return true;
-}
-
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
 static int tiers_config_open(struct process *p) {
-    struct rt_config_extra extra = {.take = any_key_accept};
+    struct rt_config_extra extra = {.take = cli_accept_any_key};
     const char *file = p->config.file[0] != '\0' ? p->config.file : NULL;
     struct rt_config_source source = {
         .file = file, .environment = p->call->environment, .extra = &extra};
@@ -311,7 +306,7 @@ static void log_open_ports(struct process *p) {
     if (!ports.meta_port) ports.meta_port = meta_node_client_port(node->meta);
     open_ports_list(p, &ports);
     cli_open_ports_log(&p->open_ports, command_name, "see 'geminga init --secure'");
-    if (cli_is_loopback(address))
+    if (rt_host_is_loopback(address))
         rt_log_info(command_name,
                     "only this computer can connect: --bind-address 0.0.0.0 lets others");
 }

@@ -6,8 +6,8 @@
 
 #include "cli/shared/client_conf.h"
 #include "cli/shared/client_conf_file.h"
+#include "cli/shared/machine.h"
 #include "runtime/host.h"
-#include "runtime/latch.h"
 #include "runtime/terminal.h"
 #include "runtime/text_file.h"
 #include "runtime/tls/tls_failure.h"
@@ -34,12 +34,17 @@ void pulsar_complain(const char *command, const char *format, ...) {
 
 // Replaces a short flag or alias by its long flag. An alias that is itself a long flag may have its
 // value after `=`.
-static const char *long_flag(const char *argument, const struct pulsar_short *shorts, size_t count,
+static const char *long_flag(const char *argument, const struct cli_call *call,
                              struct rt_arena *arena) {
-    size_t size = strncmp(argument, "--", 2) == 0 ? strcspn(argument, "=") : strlen(argument);
-    for (size_t i = 0; i < count; i++) {
-        if (rt_bytes_equal(RT_BYTES(argument, size), rt_bytes_of(shorts[i].name)))
-            return rt_arena_print(arena, "%s%s", shorts[i].flag, argument + size);
+    const size_t size = strncmp(argument, "--", 2) == 0 ? strcspn(argument, "=") : strlen(argument);
+    const struct rt_bytes name = RT_BYTES(argument, size);
+    if (rt_bytes_equal(name, RT_BYTES_LITERAL("--url")) &&
+        !rt_config_option(call->command->options, "serviceUrl") &&
+        rt_config_option(call->command->options, "adminUrl"))
+        return rt_arena_print(arena, "--admin-url%s", argument + size);
+    for (const struct cli_alias *alias = call->aliases; alias && alias->name; alias++) {
+        if (rt_bytes_equal(name, rt_bytes_of(alias->name)))
+            return rt_arena_print(arena, "%s%s", alias->flag, argument + size);
     }
     return argument;
 }
@@ -141,8 +146,7 @@ static rt_err conf_params_clean(const struct cli_call *call, void *config) {
     return err;
 }
 
-int pulsar_config_load(const struct cli_call *call, const char *command,
-                       const struct pulsar_short *shorts, size_t short_count, void *config,
+int pulsar_config_load(const struct cli_call *call, const char *command, void *config,
                        const char **rest, size_t *rest_count) {
     const struct rt_option_table *table = call->command->options;
     const char **arguments = rt_alloc_zero((size_t)call->argc + 1, sizeof(*arguments));
@@ -152,8 +156,7 @@ int pulsar_config_load(const struct cli_call *call, const char *command,
     // `geminga context save` has these options too, but must not inherit from another context.
     bool connects = call->command != &cli_command_context &&
                     (rt_config_option(table, "serviceUrl") || rt_config_option(table, "adminUrl"));
-    for (int i = 0; i < call->argc; i++)
-        arguments[i] = long_flag(call->argv[i], shorts, short_count, &arena);
+    for (int i = 0; i < call->argc; i++) arguments[i] = long_flag(call->argv[i], call, &arena);
     struct rt_config_source source = {
         .environment = call->environment, .argc = call->argc, .argv = arguments};
     if (connects && client_conf_find(call->environment, &conf.path)) {
@@ -228,13 +231,6 @@ bool pulsar_text_read(const char *command, const char *path, struct rt_buf *text
     pulsar_complain(command, "%s: %s", path, why.text);
     return false;
 }
-
-static const char *or_null(const char *text) {
-    return text[0] ? text : NULL;
-}
-
-// The system's trusted certificates on Debian and other distributions.
-static const char system_trust[] = "/etc/ssl/certs/ca-certificates.crt";
 
 // RUNNING
 
@@ -319,7 +315,8 @@ static void on_start(struct rt_task *task) {
     struct client_options options = {.service_url = run->access->service_url,
                                      .auth_plugin = run->auth.plugin,
                                      .auth_params = run->auth.params,
-                                     .listener_name = or_null(run->access->listener),
+                                     .listener_name =
+                                         run->access->listener[0] ? run->access->listener : NULL,
                                      .version = "Geminga-CLI",
                                      .tls = &run->tls,
                                      .backoff_max_ms = run->backoff_max_ms,
@@ -336,29 +333,11 @@ static void on_start(struct rt_task *task) {
     run->start(run);
 }
 
-static bool machine_open(struct pulsar_run *run) {
-    struct rt_why why = {{0}};
-    struct rt_log_options log = {.level = RT_LOG_ERROR};
-    rt_err err = rt_log_open(&log, &run->log, &why);
-    if (!err) {
-        struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .log = run->log};
-        err = rt_real_open(&machine, &run->machine, &why);
-        if (err) rt_log_close(run->log);
-    }
-    if (err) pulsar_complain(run->command, "%s", why.text);
-    return !err;
-}
-
 int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_access *access) {
     run->command = command;
     run->access = access;
-    run->tls = (struct rt_tls){.ca_file = access->ca_file[0] ? access->ca_file : system_trust,
-                               .cert_file = or_null(access->cert_file),
-                               .key_file = or_null(access->key_file),
-                               .verify_peer = !access->allow_insecure,
-                               .any_server_name = !access->verify_host,
-                               .any_name_setting = "--tls-enable-hostname-verification=false"};
-    if (access->allow_insecure && !access->ca_file[0]) run->tls.ca_file = NULL;
+    const struct pulsar_tls_flags tls = {access->ca_file, access->cert_file, access->key_file,
+                                         access->allow_insecure, access->verify_host};
     struct rt_why why = {{0}};
     if (pulsar_auth_read(&run->auth,
                          (struct pulsar_auth_flags){access->auth_plugin, access->auth_params,
@@ -367,22 +346,23 @@ int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_
         pulsar_complain(command, "%s", why.text);
         return CLI_USAGE;
     }
-    pulsar_auth_set_certificate(&run->auth, &run->tls);
+    run->tls = pulsar_auth_tls(&run->auth, tls);
     rt_signals_block();
-    if (!machine_open(run)) return CLI_FAILED;
+    if (cli_machine_open(&run->machine, &why)) {
+        pulsar_complain(command, "%s", why.text);
+        return CLI_FAILED;
+    }
     run->loop = rt_machine_loop(run->machine, 0);
     run->over = rt_latch_new();
     run->signals.on_stop = on_stop;
     rt_task_init(&run->closed, on_closed, "cli closed");
     rt_task_init(&run->task, on_start, "cli start");
-    rt_real_start(run->machine);
     rt_post(run->loop, &run->task);
     rt_signals_start(&run->signals, run->loop);
     rt_latch_wait(run->over);
     rt_signals_stop(&run->signals);
     rt_latch_free(run->over);
     rt_real_close(run->machine);
-    rt_log_close(run->log);
     pulsar_auth_fini(&run->auth);
     return run->status;
 }

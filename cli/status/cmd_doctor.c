@@ -3,12 +3,12 @@
 #include <string.h>
 
 #include "cli/admin/admin_session.h"
+#include "cli/shared/machine.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/bundle.h"
 #include "cli/status/doctor.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/host.h"
-#include "runtime/real/real.h"
 
 enum { NODE_SILENCE_S = 5, BUNDLE_REQUEST_S = 10 };
 
@@ -68,14 +68,12 @@ static void show_program(void) {
 
 static int examine(const struct doctor_config *config, bool has_node) {
     struct doctor doctor = {.warnings = 0};
-    struct rt_real_options machine = {.loop_count = 1, .worker_count = 1, .logs_only_errors = true};
     struct rt_why why = {{0}};
-    rt_err err = rt_real_open(&machine, &doctor.machine, &why);
+    rt_err err = cli_machine_open(&doctor.machine, &why);
     if (err) {
         fprintf(stderr, "geminga doctor: %s\n", why.text);
         return CLI_FAILED;
     }
-    rt_real_start(doctor.machine);
     show_program();
     doctor_host(&doctor);
     doctor_disk(&doctor, config->data_dir);
@@ -90,30 +88,22 @@ static int examine_host(const void *config) {
     return examine(config, false);
 }
 
-static bool has_flag(const struct cli_call *call, const char *kebab, const char *camel) {
-    for (int i = 0; i < call->argc; i++) {
-        const struct rt_bytes flag = RT_BYTES(call->argv[i], strcspn(call->argv[i], "="));
-        if (rt_bytes_equal(flag, rt_bytes_of(kebab)) || rt_bytes_equal(flag, rt_bytes_of(camel)))
-            return true;
-    }
-    return false;
-}
-
 static int run_doctor(const struct cli_call *call) {
     struct doctor_config config;
-    int status = pulsar_config_load(call, "doctor", &ADMIN_URL_FLAG, 1, &config, NULL, NULL);
+    int status = pulsar_config_load(call, "doctor", &config, NULL, NULL);
     if (status) return status;
-    if (!has_flag(call, "--request-timeout", "--requestTimeout"))
+    if (!cli_has_flag(call, "--request-timeout") && !cli_has_flag(call, "--requestTimeout"))
         config.access.timeout_s = config.bundle[0] ? BUNDLE_REQUEST_S : NODE_SILENCE_S;
     // Only a flag names a node: the address of a context is that of the cluster, not of a node on
     // this computer.
-    const bool has_node = has_flag(call, "--url", "--url") ||
-                          has_flag(call, "--admin-url", "--adminUrl") ||
-                          has_flag(call, "--web-service-url", "--webServiceUrl");
+    const bool has_node = cli_has_flag(call, "--url") || cli_has_flag(call, "--admin-url") ||
+                          cli_has_flag(call, "--adminUrl") ||
+                          cli_has_flag(call, "--web-service-url") ||
+                          cli_has_flag(call, "--webServiceUrl");
     if (config.bundle[0]) {
         status = bundle_write(&(struct bundle_request){config.bundle, config.servers,
                                                        &config.access, examine_host, &config});
-    } else if (config.servers[0] || has_flag(call, "--bundle", "--bundle")) {
+    } else if (config.servers[0] || cli_has_flag(call, "--bundle")) {
         pulsar_complain("doctor", "the name of the archive is missing: give --bundle FILE");
         status = CLI_USAGE;
     } else {

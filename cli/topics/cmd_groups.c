@@ -16,7 +16,7 @@ static int groups_list(struct view *view) {
     json_t *groups = groups_fetch(view, true);
     if (!groups) return CLI_FAILED;
     json_t *sorted =
-        view->flags.sort ? view_sorted(groups, "lag", "name", "namespace") : json_incref(groups);
+        view->flags.sort ? admin_sorted(groups, "lag", "name", "namespace") : json_incref(groups);
     for (size_t i = 0; i < json_array_size(sorted); i++)
         json_object_del(json_array_get(sorted, i), "cursors");
     if (view->flags.is_json)
@@ -86,11 +86,11 @@ static void cursors_describe(json_t *group) {
     const json_t *cursor;
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
-        json_array_append_new(
-            rows,
-            json_pack("{s:s, s:I, s:s, s:I}", "topic", rt_json_text_of(cursor, "partition"), "lag",
-                      view_number(cursor, "lag"), "lagUnit", rt_json_text_of(cursor, "lagUnit"),
-                      "bytes", view_number(cursor, "backlogSize")));
+        json_array_append_new(rows, json_pack("{s:s, s:I, s:s, s:I}", "topic",
+                                              rt_json_text_of(cursor, "partition"), "lag",
+                                              rt_json_integer_of(cursor, "lag"), "lagUnit",
+                                              rt_json_text_of(cursor, "lagUnit"), "bytes",
+                                              rt_json_integer_of(cursor, "backlogSize")));
     }
     // Uses the listener's count of a queue's messages, since its subscription may count fewer.
     if (group_kind_of(group) == GROUP_QUEUE && i == 1) {
@@ -197,17 +197,18 @@ static int run_describe(const struct cli_call *call) {
 }
 
 static const struct rt_option list_options[] = {
-    VIEW_TEXT("namespace", space, "-n: only the groups and topics of this TENANT/NAMESPACE."),
-    VIEW_TEXT("topic", topic, "-t: only the groups of this topic, with their lag on it."),
+    TEXT_OPTION("namespace", VIEW_AT(space), "",
+                "-n: only the groups and topics of this TENANT/NAMESPACE."),
+    TEXT_OPTION("topic", VIEW_AT(topic), "",
+                "-t: only the groups of this topic, with their lag on it."),
     GROUP_KIND_OPTION,
-    {VIEW_OPTION(RT_OPTION_CHOICE, "sort", sort, "name", "The order; the largest lag first."),
-     .choices = sorts},
+    CHOICE_OPTION("sort", VIEW_AT(sort), "name", sorts, "The order; the largest lag first."),
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option describe_options[] = {GROUP_CHOICE_OPTIONS, VIEW_JSON,
                                                     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table list_table = VIEW_TABLE(list_options),
-                                    describe_table = VIEW_TABLE(describe_options);
+static const struct rt_option_table list_table = OPTION_TABLE("topics", list_options),
+                                    describe_table = OPTION_TABLE("topics", describe_options);
 
 static const struct cli_command own[] = {
     {"list", "List the groups with their lag.", "[FLAGS]",
@@ -230,4 +231,5 @@ const struct cli_command cli_command_groups = {
         "subscription of MQTT.",
     .parts = parts,
     .part_count = &part_count,
+    .aliases = view_aliases,
 };

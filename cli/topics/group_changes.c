@@ -120,9 +120,9 @@ static json_t *cursors_reset(struct view *view, const json_t *group, const struc
         const char *part = rt_json_text_of(cursor, "partition");
         json_t *after = skips_all ? json_integer(0) : bytes_since(view, part, time_ms);
         if (!after) break;
-        json_array_append_new(rows,
-                              json_pack("{s:s, s:I, s:o}", "topic", part, "bytes",
-                                        view_number(cursor, "backlogSize"), "newBytes", after));
+        json_array_append_new(rows, json_pack("{s:s, s:I, s:o}", "topic", part, "bytes",
+                                              rt_json_integer_of(cursor, "backlogSize"), "newBytes",
+                                              after));
     }
     const char *last =
         skips_all ? "/skip_all" : rt_arena_print(&view->arena, "/resetcursor/%s", time_ms);
@@ -143,9 +143,9 @@ static void reset_print(struct view *view, const json_t *partitions, bool has_of
     size_t i = 0, uncounted = 0;
     json_array_foreach(partitions, i, row) {
         json_t *topic = json_string(view_topic_short(rt_json_text_of(row, "topic")));
-        json_int_t forward = view_number(row, "bytes") - view_number(row, "newBytes");
+        json_int_t forward = rt_json_integer_of(row, "bytes") - rt_json_integer_of(row, "newBytes");
         if (json_object_get(row, "offset"))
-            forward = view_number(row, "newOffset") - view_number(row, "offset");
+            forward = rt_json_integer_of(row, "newOffset") - rt_json_integer_of(row, "offset");
         else
             uncounted += has_offsets;
         moved[forward > 0] += forward > 0 ? forward : -forward;
@@ -220,7 +220,7 @@ static const char *deletion_obstacle(const struct view *view, const json_t *grou
     if (is_active) return "it has consumers; --force disconnects them";
     if (kind == GROUP_QUEUE && !json_object_get(group, "lag"))
         return "it is a stream; --force discards its messages";
-    return view_number(group, "lag") ? "it has a backlog; --force discards that" : NULL;
+    return rt_json_integer_of(group, "lag") ? "it has a backlog; --force discards that" : NULL;
 }
 
 static bool group_delete(struct view *view, const json_t *group) {
@@ -299,26 +299,29 @@ static int run_delete(const struct cli_call *call) {
 }
 
 static const struct rt_option reset_options[] = {
-    VIEW_TEXT("to", to,
-              "earliest, latest, a time as 2026-12-24T11:00:00Z, or 2h for two hours ago."),
-    VIEW_TEXT("toOffset", to_offset, "Kafka: the new offset."),
-    VIEW_TEXT("shiftBy", shift_by, "Kafka: the number that is added to each offset."),
-    VIEW_TEXT("partitions", partitions,
-              "-p: Kafka: only these partitions of --topic, such as 0,2."),
-    VIEW_SWITCH("execute", executes, "Reset the group. Without it, only the outcome is shown."),
+    TEXT_OPTION("to", VIEW_AT(to), "",
+                "earliest, latest, a time as 2026-12-24T11:00:00Z, or 2h for two hours ago."),
+    TEXT_OPTION("toOffset", VIEW_AT(to_offset), "", "Kafka: the new offset."),
+    TEXT_OPTION("shiftBy", VIEW_AT(shift_by), "",
+                "Kafka: the number that is added to each offset."),
+    TEXT_OPTION("partitions", VIEW_AT(partitions), "",
+                "-p: Kafka: only these partitions of --topic, such as 0,2."),
+    BOOL_OPTION("execute", VIEW_AT(executes), "false",
+                "Reset the group. Without it, only the outcome is shown."),
     GROUP_CHOICE_OPTIONS,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option delete_options[] = {
-    VIEW_SWITCH("regex", is_pattern, "GROUP is a pattern for whole names within the namespace."),
-    VIEW_SWITCH("dryRun", is_dry, "Print the groups and delete nothing."),
-    VIEW_SWITCH("force", is_forced,
+    BOOL_OPTION("regex", VIEW_AT(is_pattern), "false",
+                "GROUP is a pattern for whole names within the namespace."),
+    BOOL_OPTION("dryRun", VIEW_AT(is_dry), "false", "Print the groups and delete nothing."),
+    BOOL_OPTION("force", VIEW_AT(is_forced), "false",
                 "Also delete a subscription or queue with consumers or a backlog."),
     GROUP_CHOICE_OPTIONS,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table reset_table = VIEW_TABLE(reset_options),
-                                    delete_table = VIEW_TABLE(delete_options);
+static const struct rt_option_table reset_table = OPTION_TABLE("topics", reset_options),
+                                    delete_table = OPTION_TABLE("topics", delete_options);
 
 const struct cli_command groups_command_reset = {
     "reset",

@@ -16,6 +16,9 @@
 
 enum { REQUESTS_AT_ONCE = 32, TIMEOUT_S = 10 };
 
+const struct cli_alias view_aliases[] = {
+    {"-n", "--namespace"}, {"-p", "--partitions"}, {"-t", "--topic"}, {0}};
+
 // RUNNING
 
 static bool namespace_is_valid(const char *space) {
@@ -44,16 +47,13 @@ static int action_run(struct view *view, const char *name, int (*action)(struct 
 
 int view_run(const struct cli_call *call, const char *noun, size_t words_min, size_t words_max,
              int (*action)(struct view *view)) {
-    static const struct pulsar_short shorts[] = {
-        {"--url", "--admin-url"}, {"-n", "--namespace"}, {"-p", "--partitions"}, {"-t", "--topic"}};
     struct view view = {.word_count = 0};
     const char *name = rt_arena_print(&view.arena, "%s %s", noun, call->command->name);
     view.words =
         (const char **)rt_arena_zero(&view.arena, (size_t)call->argc + 1, sizeof(*view.words));
     const struct rt_option_table *table = call->command->options;
     const struct own_flags own = {table->options,
-                                  (size_t)(rt_config_option(table, "adminUrl") - table->options),
-                                  shorts, sizeof(shorts) / sizeof(shorts[0])};
+                                  (size_t)(rt_config_option(table, "adminUrl") - table->options)};
     int status = own_flags_load(call, name, own, &view.flags, view.words, &view.word_count);
     if (!status) {
         status = CLI_USAGE;
@@ -172,15 +172,8 @@ const char *view_failure(struct view *view, const struct admin_request *request)
 }
 
 json_t *view_ask(struct view *view, const char *method, const char *path, json_t *body) {
-    struct admin_session *session = &view->session;
-    json_t *answer = NULL;
-    if (body) return users_send(session, method, path, body);
-    if (!admin_ask(session, method, path, RT_BYTES("", 0))) return NULL;
-    if (session->status < 300 &&
-        !rt_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
-        return answer ? answer : json_null();
-    admin_answer_show(session, method);
-    return NULL;
+    if (body) return users_send(&view->session, method, path, body);
+    return admin_fetch(&view->session, method, path, RT_BYTES("", 0));
 }
 
 bool view_change(struct view *view, const char *method, const char *path, json_t *body) {
@@ -194,7 +187,7 @@ bool view_change(struct view *view, const char *method, const char *path, json_t
 
 void view_add(json_t *object, const char *key, json_int_t number) {
     if (!json_is_null(json_object_get(object, key)))
-        json_object_set_new(object, key, json_integer(view_number(object, key) + number));
+        json_object_set_new(object, key, json_integer(rt_json_integer_of(object, key) + number));
 }
 
 const char *view_size_text(struct view *view, json_int_t bytes) {
@@ -213,7 +206,7 @@ json_t *view_cell(const json_t *object, const char *key) {
 
 json_t *view_size_cell(struct view *view, const json_t *object, const char *key) {
     if (!json_is_integer(json_object_get(object, key))) return view_cell(object, key);
-    return json_string(view_size_text(view, view_number(object, key)));
+    return json_string(view_size_text(view, rt_json_integer_of(object, key)));
 }
 
 static const char *const cell_keys[VIEW_COLUMNS_MAX] = {"0", "1", "2", "3", "4", "5", "6"};
@@ -238,37 +231,6 @@ void view_json_print(struct view *view, json_t *object) {
     json_dumpf(object, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(6));
     putchar('\n');
     json_decref(object);
-}
-
-struct sorted {
-    double number;
-    const char *first, *second;
-    json_t *item;
-};
-
-static int sorted_compare(const void *a, const void *b) {
-    const struct sorted *x = a, *y = b;
-    if (x->number != y->number) return x->number < y->number ? 1 : -1;
-    const int order = strcmp(x->first, y->first);
-    return order ? order : strcmp(x->second, y->second);
-}
-
-json_t *view_sorted(json_t *items, const char *number, const char *first, const char *second) {
-    const size_t count = json_array_size(items) + json_object_size(items);
-    struct sorted *rows = rt_alloc_zero(count + 1, sizeof(*rows));
-    void *at = json_object_iter(items);
-    json_t *sorted = json_array();
-    for (size_t i = 0; i < count; i++) {
-        json_t *item = at ? json_object_iter_value(at) : json_array_get(items, i);
-        rows[i] =
-            (struct sorted){number ? json_number_value(json_object_get(item, number)) : 0,
-                            rt_json_text_of(item, first), rt_json_text_of(item, second), item};
-        at = json_object_iter_next(items, at);
-    }
-    qsort(rows, count, sizeof(*rows), sorted_compare);
-    for (size_t i = 0; i < count; i++) json_array_append(sorted, rows[i].item);
-    rt_free(rows);
-    return sorted;
 }
 
 void view_report(const char *done, const char *name) {

@@ -4,6 +4,8 @@
 
 #include "cli/admin/admin_session.h"
 #include "runtime/arena.h"
+#include "runtime/config/option_rows.h"
+#include "runtime/json/members.h"
 #include "runtime/text/pattern.h"
 
 // A command has only the flags of its option table. Other texts are NULL. Each table ends with
@@ -16,16 +18,13 @@ struct view_flags {
     bool is_json, has_internal, is_forced, is_pattern, is_dry, executes;
 };
 
-#define VIEW_OPTION(kind, label, member, preset, text)                              \
-    .name = (label), .type = (kind), .offset = offsetof(struct view_flags, member), \
-    .fallback = (preset), .help = (text)
-#define VIEW_TEXT(label, member, text) {VIEW_OPTION(RT_OPTION_TEXT, label, member, "", text)}
-#define VIEW_SWITCH(label, member, text) {VIEW_OPTION(RT_OPTION_BOOL, label, member, "false", text)}
-#define VIEW_JSON VIEW_SWITCH("json", is_json, "Print JSON instead of text.")
-#define VIEW_SPACE_OF_NAMES \
-    VIEW_TEXT("namespace", space, "-n: TENANT/NAMESPACE of short names, instead of public/default.")
-#define VIEW_TABLE(rows) \
-    {.name = "topics", .options = (rows), .count = sizeof(rows) / sizeof((rows)[0])}
+#define VIEW_AT(member) offsetof(struct view_flags, member)
+#define VIEW_JSON BOOL_OPTION("json", VIEW_AT(is_json), "false", "Print JSON instead of text.")
+#define VIEW_SPACE_OF_NAMES                      \
+    TEXT_OPTION("namespace", VIEW_AT(space), "", \
+                "-n: TENANT/NAMESPACE of short names, instead of public/default.")
+
+extern const struct cli_alias view_aliases[];
 
 struct view {
     struct admin_session session;
@@ -78,9 +77,6 @@ bool view_change(struct view *view, const char *method, const char *path, json_t
 
 // OUTPUT. A value is a number, null if it is unknown, or absent if there is none.
 
-static inline json_int_t view_number(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
 // Adds to a statistic. A sum that is unknown stays so.
 void view_add(json_t *object, const char *key, json_int_t number);
 const char *view_size_text(struct view *view, json_int_t bytes);
@@ -96,9 +92,6 @@ void view_table_print(const char *const *headings, json_t *rows);
 json_t *view_row(json_t *const *cells, size_t count);
 // Adds `unknown`, prints the object, and releases it.
 void view_json_print(struct view *view, json_t *object);
-// Returns the values of an object or array in a new array: the largest `number` first unless that
-// is NULL, then by the texts `first` and `second`.
-json_t *view_sorted(json_t *items, const char *number, const char *first, const char *second);
 void view_report(const char *done, const char *name);  // prints the two in a line
 
 #endif

@@ -1,18 +1,15 @@
 #include "cli/users/users.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "cli/shared/pulsar_run.h"
 
 int users_run(const struct cli_call *call, size_t words_min, size_t words_max,
               int (*action)(struct users_run *run)) {
-    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}, {"-n", "--namespace"}};
     struct users_run run = {.word_count = 0};
     const char *name = rt_arena_print(&run.arena, "users %s", call->command->name);
     run.words = rt_arena_zero(&run.arena, (size_t)call->argc + 1, sizeof(*run.words));
-    int status = pulsar_config_load(call, name, shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &run.flags, run.words, &run.word_count);
+    int status = pulsar_config_load(call, name, &run.flags, run.words, &run.word_count);
     bool is_loaded = status == CLI_OK;
     if (is_loaded && (run.word_count < words_min || run.word_count > words_max)) {
         pulsar_complain(name, "expected %s; --help says more", call->command->usage);
@@ -53,42 +50,15 @@ const char *users_space_path(struct admin_session *session, struct rt_arena *are
 json_t *users_send(struct admin_session *session, const char *method, const char *path,
                    json_t *body) {
     struct rt_buf text = {0};
-    json_t *answer = NULL;
     if (!body) {
         pulsar_complain(session->command, "an argument is not text in UTF-8");
         return NULL;
     }
     rt_json_print(body, &text);
     json_decref(body);
-    bool is_answered = admin_ask(session, method, path, rt_buf_bytes(&text));
+    json_t *answer = admin_fetch(session, method, path, rt_buf_bytes(&text));
     rt_buf_fini(&text);
-    if (!is_answered) return NULL;
-    if (session->status < 300 && !rt_json_parse(rt_bytes_of(session->body), &answer, NULL))
-        return answer ? answer : json_null();
-    admin_answer_show(session, method);
-    return NULL;
-}
-
-struct sorted {
-    const char *key;
-    json_t *item;
-};
-
-static int sorted_compare(const void *a, const void *b) {
-    return strcmp(((const struct sorted *)a)->key, ((const struct sorted *)b)->key);
-}
-
-static json_t *list_sort(json_t *list, const char *key, struct rt_arena *arena) {
-    size_t count = json_array_size(list), i;
-    struct sorted *rows = rt_arena_zero(arena, count + 1, sizeof(*rows));
-    json_t *sorted = json_array(), *item;
-    json_array_foreach(list, i, item) {
-        const char *text = json_string_value(json_object_get(item, key));
-        rows[i] = (struct sorted){text ? text : "", item};
-    }
-    qsort(rows, count, sizeof(*rows), sorted_compare);
-    for (i = 0; i < count; i++) json_array_append(sorted, rows[i].item);
-    return sorted;
+    return answer;
 }
 
 json_t *users_list(struct admin_session *session, struct rt_arena *arena, const char *path,
@@ -101,7 +71,7 @@ json_t *users_list(struct admin_session *session, struct rt_arena *arena, const 
         json_array_extend(all, json_object_get(page, member));
         json_decref(page);
     }
-    json_t *sorted = page ? list_sort(all, key, arena) : NULL;
+    json_t *sorted = page ? admin_sorted(all, NULL, key, key) : NULL;
     json_decref(all);
     return sorted;
 }
