@@ -266,23 +266,14 @@ static bool answer_of(const struct proto_pulsar_command *command, uint64_t *id, 
     case PROTO_PULSAR_ACK_RESPONSE:
         ANSWER(ack_response, command->ack_response.has_error, error, message);
     case PROTO_PULSAR_NEW_TXN_RESPONSE:
-        ANSWER(new_txn_response, command->new_txn_response.has_error, error, message);
     case PROTO_PULSAR_ADD_PARTITION_TO_TXN_RESPONSE:
-        ANSWER(add_partition_to_txn_response, command->add_partition_to_txn_response.has_error,
-               error, message);
     case PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN_RESPONSE:
-        ANSWER(add_subscription_to_txn_response,
-               command->add_subscription_to_txn_response.has_error, error, message);
     case PROTO_PULSAR_END_TXN_RESPONSE:
-        ANSWER(end_txn_response, command->end_txn_response.has_error, error, message);
+    case PROTO_PULSAR_END_TXN_ON_PARTITION_RESPONSE:
+    case PROTO_PULSAR_END_TXN_ON_SUBSCRIPTION_RESPONSE:
+        ANSWER(txn_response, command->txn_response.has_error, error, message);
     case PROTO_PULSAR_TC_CLIENT_CONNECT_RESPONSE:
         ANSWER(tc_connect_response, command->tc_connect_response.has_error, error, message);
-    case PROTO_PULSAR_END_TXN_ON_PARTITION_RESPONSE:
-        ANSWER(end_txn_on_partition_response, command->end_txn_on_partition_response.has_error,
-               error, message);
-    case PROTO_PULSAR_END_TXN_ON_SUBSCRIPTION_RESPONSE:
-        ANSWER(end_txn_on_subscription_response,
-               command->end_txn_on_subscription_response.has_error, error, message);
     default: return false;
     }
 #undef ANSWER

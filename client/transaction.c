@@ -64,8 +64,8 @@ static void on_begun(struct client_coordinator_request *request, client_result r
         txn_free(txn);
         return beginning->done(beginning, result, why);
     }
-    txn->most = answer->new_txn_response.txnid_most_bits;
-    txn->least = answer->new_txn_response.txnid_least_bits;
+    txn->most = answer->txn_response.txnid_most_bits;
+    txn->least = answer->txn_response.txnid_least_bits;
     beginning->txn = txn;
     beginning->done(beginning, CLIENT_OK, "");
 }

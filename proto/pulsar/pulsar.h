@@ -130,17 +130,12 @@ struct proto_pulsar_command {
         struct proto_pulsar_get_or_create_schema get_or_create_schema;
         struct proto_pulsar_get_or_create_schema_response get_or_create_schema_response;
         struct proto_pulsar_new_txn new_txn;
-        struct proto_pulsar_new_txn_response new_txn_response;
+        struct proto_pulsar_txn_response txn_response;
         struct proto_pulsar_add_partition_to_txn add_partition_to_txn;
-        struct proto_pulsar_add_partition_to_txn_response add_partition_to_txn_response;
         struct proto_pulsar_add_subscription_to_txn add_subscription_to_txn;
-        struct proto_pulsar_add_subscription_to_txn_response add_subscription_to_txn_response;
         struct proto_pulsar_end_txn end_txn;
-        struct proto_pulsar_end_txn_response end_txn_response;
         struct proto_pulsar_end_txn_on_partition end_txn_on_partition;
-        struct proto_pulsar_end_txn_on_partition_response end_txn_on_partition_response;
         struct proto_pulsar_end_txn_on_subscription end_txn_on_subscription;
-        struct proto_pulsar_end_txn_on_subscription_response end_txn_on_subscription_response;
         struct proto_pulsar_tc_connect tc_connect;
         struct proto_pulsar_tc_connect_response tc_connect_response;
         struct proto_pulsar_watch_topics watch_topics;

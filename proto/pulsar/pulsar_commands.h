@@ -391,8 +391,8 @@ struct proto_pulsar_new_txn {
     bool has_txn_ttl_millis, has_tc_id, has_scalable;
 };
 
-// Both halves of the transaction id are always sent.
-struct proto_pulsar_new_txn_response {
+// The response to each command about a transaction. Both halves of its id are always sent.
+struct proto_pulsar_txn_response {
     uint64_t request_id, txnid_least_bits, txnid_most_bits;
     enum proto_pulsar_server_error error;
     struct rt_bytes message;
@@ -407,13 +407,6 @@ struct proto_pulsar_add_partition_to_txn {
     bool has_txnid_least_bits, has_txnid_most_bits, has_scalable;
 };
 
-struct proto_pulsar_add_partition_to_txn_response {
-    uint64_t request_id, txnid_least_bits, txnid_most_bits;
-    enum proto_pulsar_server_error error;
-    struct rt_bytes message;
-    bool has_txnid_least_bits, has_txnid_most_bits, has_error, has_message;
-};
-
 struct proto_pulsar_txn_subscription {
     struct rt_bytes topic, subscription;
 };
@@ -426,25 +419,11 @@ struct proto_pulsar_add_subscription_to_txn {
     bool has_txnid_least_bits, has_txnid_most_bits, has_scalable;
 };
 
-struct proto_pulsar_add_subscription_to_txn_response {
-    uint64_t request_id, txnid_least_bits, txnid_most_bits;
-    enum proto_pulsar_server_error error;
-    struct rt_bytes message;
-    bool has_txnid_least_bits, has_txnid_most_bits, has_error, has_message;
-};
-
 struct proto_pulsar_end_txn {
     uint64_t request_id, txnid_least_bits, txnid_most_bits;
     enum proto_pulsar_txn_action txn_action;
     bool scalable;
     bool has_txnid_least_bits, has_txnid_most_bits, has_txn_action, has_scalable;
-};
-
-struct proto_pulsar_end_txn_response {
-    uint64_t request_id, txnid_least_bits, txnid_most_bits;
-    enum proto_pulsar_server_error error;
-    struct rt_bytes message;
-    bool has_txnid_least_bits, has_txnid_most_bits, has_error, has_message;
 };
 
 struct proto_pulsar_end_txn_on_partition {
@@ -455,26 +434,12 @@ struct proto_pulsar_end_txn_on_partition {
         has_txnid_least_bits_of_low_watermark;
 };
 
-struct proto_pulsar_end_txn_on_partition_response {
-    uint64_t request_id, txnid_least_bits, txnid_most_bits;
-    enum proto_pulsar_server_error error;
-    struct rt_bytes message;
-    bool has_txnid_least_bits, has_txnid_most_bits, has_error, has_message;
-};
-
 struct proto_pulsar_end_txn_on_subscription {
     uint64_t request_id, txnid_least_bits, txnid_most_bits, txnid_least_bits_of_low_watermark;
     struct proto_pulsar_txn_subscription subscription;
     enum proto_pulsar_txn_action txn_action;
     bool has_txnid_least_bits, has_txnid_most_bits, has_subscription, has_txn_action,
         has_txnid_least_bits_of_low_watermark;
-};
-
-struct proto_pulsar_end_txn_on_subscription_response {
-    uint64_t request_id, txnid_least_bits, txnid_most_bits;
-    enum proto_pulsar_server_error error;
-    struct rt_bytes message;
-    bool has_txnid_least_bits, has_txnid_most_bits, has_error, has_message;
 };
 
 extern const struct proto_pb_message proto_pulsar_features_message;
@@ -523,17 +488,12 @@ extern const struct proto_pb_message proto_pulsar_get_or_create_schema_response_
 extern const struct proto_pb_message proto_pulsar_tc_connect_message;
 extern const struct proto_pb_message proto_pulsar_tc_connect_response_message;
 extern const struct proto_pb_message proto_pulsar_new_txn_message;
-extern const struct proto_pb_message proto_pulsar_new_txn_response_message;
+extern const struct proto_pb_message proto_pulsar_txn_response_message;
 extern const struct proto_pb_message proto_pulsar_add_partition_to_txn_message;
-extern const struct proto_pb_message proto_pulsar_add_partition_to_txn_response_message;
 extern const struct proto_pb_message proto_pulsar_txn_subscription_message;
 extern const struct proto_pb_message proto_pulsar_add_subscription_to_txn_message;
-extern const struct proto_pb_message proto_pulsar_add_subscription_to_txn_response_message;
 extern const struct proto_pb_message proto_pulsar_end_txn_message;
-extern const struct proto_pb_message proto_pulsar_end_txn_response_message;
 extern const struct proto_pb_message proto_pulsar_end_txn_on_partition_message;
-extern const struct proto_pb_message proto_pulsar_end_txn_on_partition_response_message;
 extern const struct proto_pb_message proto_pulsar_end_txn_on_subscription_message;
-extern const struct proto_pb_message proto_pulsar_end_txn_on_subscription_response_message;
 
 #endif

@@ -33,16 +33,16 @@ static const struct proto_pb_field new_txn_fields[] = {
 const struct proto_pb_message proto_pulsar_new_txn_message =
     PROTO_PB_MESSAGE_OF(struct proto_pulsar_new_txn, new_txn_fields);
 
-static const struct proto_pb_field new_txn_response_fields[] = {
-    MUST(struct proto_pulsar_new_txn_response, request_id, 1, "request_id", UINT64),
-    MAY(struct proto_pulsar_new_txn_response, txnid_least_bits, 2, "txnid_least_bits", UINT64),
-    MAY(struct proto_pulsar_new_txn_response, txnid_most_bits, 3, "txnid_most_bits", UINT64),
-    MAY(struct proto_pulsar_new_txn_response, error, 4, "error", ENUM,
+static const struct proto_pb_field txn_response_fields[] = {
+    MUST(struct proto_pulsar_txn_response, request_id, 1, "request_id", UINT64),
+    MAY(struct proto_pulsar_txn_response, txnid_least_bits, 2, "txnid_least_bits", UINT64),
+    MAY(struct proto_pulsar_txn_response, txnid_most_bits, 3, "txnid_most_bits", UINT64),
+    MAY(struct proto_pulsar_txn_response, error, 4, "error", ENUM,
         .names = proto_pulsar_server_error_names),
-    MAY(struct proto_pulsar_new_txn_response, message, 5, "message", STRING),
+    MAY(struct proto_pulsar_txn_response, message, 5, "message", STRING),
 };
-const struct proto_pb_message proto_pulsar_new_txn_response_message =
-    PROTO_PB_MESSAGE_OF(struct proto_pulsar_new_txn_response, new_txn_response_fields);
+const struct proto_pb_message proto_pulsar_txn_response_message =
+    PROTO_PB_MESSAGE_OF(struct proto_pulsar_txn_response, txn_response_fields);
 
 static const struct proto_pb_field add_partition_to_txn_fields[] = {
     MUST(struct proto_pulsar_add_partition_to_txn, request_id, 1, "request_id", UINT64),
@@ -54,20 +54,6 @@ static const struct proto_pb_field add_partition_to_txn_fields[] = {
 };
 const struct proto_pb_message proto_pulsar_add_partition_to_txn_message =
     PROTO_PB_MESSAGE_OF(struct proto_pulsar_add_partition_to_txn, add_partition_to_txn_fields);
-
-static const struct proto_pb_field add_partition_to_txn_response_fields[] = {
-    MUST(struct proto_pulsar_add_partition_to_txn_response, request_id, 1, "request_id", UINT64),
-    MAY(struct proto_pulsar_add_partition_to_txn_response, txnid_least_bits, 2, "txnid_least_bits",
-        UINT64),
-    MAY(struct proto_pulsar_add_partition_to_txn_response, txnid_most_bits, 3, "txnid_most_bits",
-        UINT64),
-    MAY(struct proto_pulsar_add_partition_to_txn_response, error, 4, "error", ENUM,
-        .names = proto_pulsar_server_error_names),
-    MAY(struct proto_pulsar_add_partition_to_txn_response, message, 5, "message", STRING),
-};
-const struct proto_pb_message proto_pulsar_add_partition_to_txn_response_message =
-    PROTO_PB_MESSAGE_OF(struct proto_pulsar_add_partition_to_txn_response,
-                        add_partition_to_txn_response_fields);
 
 static const struct proto_pb_field txn_subscription_fields[] = {
     MUST(struct proto_pulsar_txn_subscription, topic, 1, "topic", STRING),
@@ -88,20 +74,6 @@ static const struct proto_pb_field add_subscription_to_txn_fields[] = {
 const struct proto_pb_message proto_pulsar_add_subscription_to_txn_message = PROTO_PB_MESSAGE_OF(
     struct proto_pulsar_add_subscription_to_txn, add_subscription_to_txn_fields);
 
-static const struct proto_pb_field add_subscription_to_txn_response_fields[] = {
-    MUST(struct proto_pulsar_add_subscription_to_txn_response, request_id, 1, "request_id", UINT64),
-    MAY(struct proto_pulsar_add_subscription_to_txn_response, txnid_least_bits, 2,
-        "txnid_least_bits", UINT64),
-    MAY(struct proto_pulsar_add_subscription_to_txn_response, txnid_most_bits, 3, "txnid_most_bits",
-        UINT64),
-    MAY(struct proto_pulsar_add_subscription_to_txn_response, error, 4, "error", ENUM,
-        .names = proto_pulsar_server_error_names),
-    MAY(struct proto_pulsar_add_subscription_to_txn_response, message, 5, "message", STRING),
-};
-const struct proto_pb_message proto_pulsar_add_subscription_to_txn_response_message =
-    PROTO_PB_MESSAGE_OF(struct proto_pulsar_add_subscription_to_txn_response,
-                        add_subscription_to_txn_response_fields);
-
 static const struct proto_pb_field end_txn_fields[] = {
     MUST(struct proto_pulsar_end_txn, request_id, 1, "request_id", UINT64),
     MAY(struct proto_pulsar_end_txn, txnid_least_bits, 2, "txnid_least_bits", UINT64),
@@ -112,17 +84,6 @@ static const struct proto_pb_field end_txn_fields[] = {
 };
 const struct proto_pb_message proto_pulsar_end_txn_message =
     PROTO_PB_MESSAGE_OF(struct proto_pulsar_end_txn, end_txn_fields);
-
-static const struct proto_pb_field end_txn_response_fields[] = {
-    MUST(struct proto_pulsar_end_txn_response, request_id, 1, "request_id", UINT64),
-    MAY(struct proto_pulsar_end_txn_response, txnid_least_bits, 2, "txnid_least_bits", UINT64),
-    MAY(struct proto_pulsar_end_txn_response, txnid_most_bits, 3, "txnid_most_bits", UINT64),
-    MAY(struct proto_pulsar_end_txn_response, error, 4, "error", ENUM,
-        .names = proto_pulsar_server_error_names),
-    MAY(struct proto_pulsar_end_txn_response, message, 5, "message", STRING),
-};
-const struct proto_pb_message proto_pulsar_end_txn_response_message =
-    PROTO_PB_MESSAGE_OF(struct proto_pulsar_end_txn_response, end_txn_response_fields);
 
 static const struct proto_pb_field end_txn_on_partition_fields[] = {
     MUST(struct proto_pulsar_end_txn_on_partition, request_id, 1, "request_id", UINT64),
@@ -136,20 +97,6 @@ static const struct proto_pb_field end_txn_on_partition_fields[] = {
 };
 const struct proto_pb_message proto_pulsar_end_txn_on_partition_message =
     PROTO_PB_MESSAGE_OF(struct proto_pulsar_end_txn_on_partition, end_txn_on_partition_fields);
-
-static const struct proto_pb_field end_txn_on_partition_response_fields[] = {
-    MUST(struct proto_pulsar_end_txn_on_partition_response, request_id, 1, "request_id", UINT64),
-    MAY(struct proto_pulsar_end_txn_on_partition_response, txnid_least_bits, 2, "txnid_least_bits",
-        UINT64),
-    MAY(struct proto_pulsar_end_txn_on_partition_response, txnid_most_bits, 3, "txnid_most_bits",
-        UINT64),
-    MAY(struct proto_pulsar_end_txn_on_partition_response, error, 4, "error", ENUM,
-        .names = proto_pulsar_server_error_names),
-    MAY(struct proto_pulsar_end_txn_on_partition_response, message, 5, "message", STRING),
-};
-const struct proto_pb_message proto_pulsar_end_txn_on_partition_response_message =
-    PROTO_PB_MESSAGE_OF(struct proto_pulsar_end_txn_on_partition_response,
-                        end_txn_on_partition_response_fields);
 
 static const struct proto_pb_field end_txn_on_subscription_fields[] = {
     MUST(struct proto_pulsar_end_txn_on_subscription, request_id, 1, "request_id", UINT64),
@@ -165,17 +112,3 @@ static const struct proto_pb_field end_txn_on_subscription_fields[] = {
 };
 const struct proto_pb_message proto_pulsar_end_txn_on_subscription_message = PROTO_PB_MESSAGE_OF(
     struct proto_pulsar_end_txn_on_subscription, end_txn_on_subscription_fields);
-
-static const struct proto_pb_field end_txn_on_subscription_response_fields[] = {
-    MUST(struct proto_pulsar_end_txn_on_subscription_response, request_id, 1, "request_id", UINT64),
-    MAY(struct proto_pulsar_end_txn_on_subscription_response, txnid_least_bits, 2,
-        "txnid_least_bits", UINT64),
-    MAY(struct proto_pulsar_end_txn_on_subscription_response, txnid_most_bits, 3, "txnid_most_bits",
-        UINT64),
-    MAY(struct proto_pulsar_end_txn_on_subscription_response, error, 4, "error", ENUM,
-        .names = proto_pulsar_server_error_names),
-    MAY(struct proto_pulsar_end_txn_on_subscription_response, message, 5, "message", STRING),
-};
-const struct proto_pb_message proto_pulsar_end_txn_on_subscription_response_message =
-    PROTO_PB_MESSAGE_OF(struct proto_pulsar_end_txn_on_subscription_response,
-                        end_txn_on_subscription_response_fields);

@@ -21,9 +21,9 @@ static bool refuse(const struct proto_pulsar_command *command,
     if (command->type != PROTO_PULSAR_END_TXN_ON_PARTITION) return false;
     *answer = (struct proto_pulsar_command){
         .type = PROTO_PULSAR_END_TXN_ON_PARTITION_RESPONSE,
-        .end_txn_on_partition_response = {.request_id = command->end_txn_on_partition.request_id,
-                                          .error = PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR,
-                                          .has_error = true}};
+        .txn_response = {.request_id = command->end_txn_on_partition.request_id,
+                         .error = PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR,
+                         .has_error = true}};
     return true;
 }
 
@@ -69,7 +69,7 @@ enum { SECOND_END_S = 8 };
 static bool confirm(const struct proto_pulsar_command *command,
                     struct proto_pulsar_command *answer) {
     if (!refuse(command, answer)) return false;
-    answer->end_txn_on_partition_response.has_error = false;
+    answer->txn_response.has_error = false;
     return true;
 }
 

@@ -18,35 +18,31 @@ static struct txn_command *command_of(const struct service_request *request) {
     return rt_container_of(request, struct txn_command, txn.request);
 }
 
-// ANSWERS. Each command has its own type of response, with the same fields.
+// ANSWERS. The type of a response is that of its command plus one.
 
 static void response_send(const struct txn_command *self, const struct broker_refusal *refusal) {
     struct proto_pulsar_command command = {.type = (enum proto_pulsar_type)(self->type + 1)};
-#define ANSWER(name)                                                                           \
-    command.name.request_id = self->request;                                                   \
-    command.name.error = broker_pulsar_error(refusal ? refusal->reason : BROKER_REASON_OTHER); \
-    command.name.message = rt_bytes_of(refusal ? refusal->why : "");                           \
-    command.name.has_error = command.name.has_message = refusal != NULL
-#define ANSWER_WITH_ID(name)                             \
-    ANSWER(name);                                        \
-    command.name.txnid_least_bits = self->txn.txn.least; \
-    command.name.txnid_most_bits = self->txn.txn.most;   \
-    command.name.has_txnid_least_bits = command.name.has_txnid_most_bits = true
-    switch ((int)self->type) {
-    case PROTO_PULSAR_NEW_TXN: ANSWER_WITH_ID(new_txn_response); break;
-    case PROTO_PULSAR_ADD_PARTITION_TO_TXN: ANSWER_WITH_ID(add_partition_to_txn_response); break;
-    case PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN:
-        ANSWER_WITH_ID(add_subscription_to_txn_response);
-        break;
-    case PROTO_PULSAR_END_TXN: ANSWER_WITH_ID(end_txn_response); break;
-    case PROTO_PULSAR_END_TXN_ON_PARTITION: ANSWER_WITH_ID(end_txn_on_partition_response); break;
-    case PROTO_PULSAR_END_TXN_ON_SUBSCRIPTION:
-        ANSWER_WITH_ID(end_txn_on_subscription_response);
-        break;
-    default: ANSWER(tc_connect_response); break;
-    }
-#undef ANSWER_WITH_ID
-#undef ANSWER
+    const enum proto_pulsar_server_error error =
+        broker_pulsar_error(refusal ? refusal->reason : BROKER_REASON_OTHER);
+    const struct rt_bytes message = rt_bytes_of(refusal ? refusal->why : "");
+    if (self->type == PROTO_PULSAR_TC_CLIENT_CONNECT_REQUEST)
+        command.tc_connect_response =
+            (struct proto_pulsar_tc_connect_response){.request_id = self->request,
+                                                      .error = error,
+                                                      .has_error = refusal != NULL,
+                                                      .message = message,
+                                                      .has_message = refusal != NULL};
+    else
+        command.txn_response =
+            (struct proto_pulsar_txn_response){.request_id = self->request,
+                                               .txnid_least_bits = self->txn.txn.least,
+                                               .has_txnid_least_bits = true,
+                                               .txnid_most_bits = self->txn.txn.most,
+                                               .has_txnid_most_bits = true,
+                                               .error = error,
+                                               .has_error = refusal != NULL,
+                                               .message = message,
+                                               .has_message = refusal != NULL};
     broker_conn_send(self->conn, &command);
 }
 

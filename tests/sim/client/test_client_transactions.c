@@ -38,15 +38,15 @@ static bool answers(const struct proto_pulsar_command *command,
         answer->tc_connect_response.request_id = command->tc_connect.request_id;
     } else if (command->type == PROTO_PULSAR_NEW_TXN) {
         world.begins++;
-        answer->new_txn_response.request_id = command->new_txn.request_id;
-        answer->new_txn_response.has_error = world.refuses;
-        answer->new_txn_response.error = PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
+        answer->txn_response.request_id = command->new_txn.request_id;
+        answer->txn_response.has_error = world.refuses;
+        answer->txn_response.error = PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
     } else if (command->type == PROTO_PULSAR_END_TXN) {
-        answer->end_txn_response.request_id = command->end_txn.request_id;
-        answer->end_txn_response.has_error = true;
-        answer->end_txn_response.error = world.ends++ && !world.refuses
-                                             ? PROTO_PULSAR_ERR_TRANSACTION_NOT_FOUND
-                                             : PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
+        answer->txn_response.request_id = command->end_txn.request_id;
+        answer->txn_response.has_error = true;
+        answer->txn_response.error = world.ends++ && !world.refuses
+                                         ? PROTO_PULSAR_ERR_TRANSACTION_NOT_FOUND
+                                         : PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
     } else {
         return false;
     }

@@ -270,10 +270,7 @@ static void ended_on(struct client_peer *self, uint64_t number, bool has_failed,
 
 static void command_run(struct client_peer *self, const struct proto_pulsar_command *command,
                         struct rt_bytes entry) {
-    const struct proto_pulsar_end_txn_on_partition_response *messages =
-        &command->end_txn_on_partition_response;
-    const struct proto_pulsar_end_txn_on_subscription_response *acks =
-        &command->end_txn_on_subscription_response;
+    const struct proto_pulsar_txn_response *end = &command->txn_response;
     switch ((int)command->type) {
     case PROTO_PULSAR_CONNECTED: return join(self);
     case PROTO_PULSAR_SUCCESS:
@@ -290,10 +287,9 @@ static void command_run(struct client_peer *self, const struct proto_pulsar_comm
         return answered(self, command->ack_response.txnid_least_bits,
                         command->ack_response.has_error);
     case PROTO_PULSAR_END_TXN_ON_PARTITION_RESPONSE:
-        return ended_on(self, messages->txnid_least_bits, messages->has_error,
-                        &self->is_messages_ended);
+        return ended_on(self, end->txnid_least_bits, end->has_error, &self->is_messages_ended);
     case PROTO_PULSAR_END_TXN_ON_SUBSCRIPTION_RESPONSE:
-        return ended_on(self, acks->txnid_least_bits, acks->has_error, &self->is_acks_ended);
+        return ended_on(self, end->txnid_least_bits, end->has_error, &self->is_acks_ended);
     case PROTO_PULSAR_PONG:
     case PROTO_PULSAR_ACTIVE_CONSUMER_CHANGE: return;
     default: rt_conn_close(&self->conn, RT_OK);  // an error, or the broker closes a producer
