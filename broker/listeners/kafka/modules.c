@@ -2,18 +2,8 @@
 
 #include <assert.h>
 
-#include "broker/listeners/kafka/assigned/module.h"
 #include "broker/listeners/kafka/core/access.h"
-#include "broker/listeners/kafka/core/versions.h"
-#include "broker/listeners/kafka/fetch/module.h"
-#include "broker/listeners/kafka/groups/module.h"
-#include "broker/listeners/kafka/operating/module.h"
-#include "broker/listeners/kafka/produce/module.h"
-#include "broker/listeners/kafka/quotas/module.h"
-#include "broker/listeners/kafka/security/module.h"
-#include "broker/listeners/kafka/shares/module.h"
-#include "broker/listeners/kafka/topics/module.h"
-#include "broker/listeners/kafka/transactions/module.h"
+#include "broker/listeners/kafka/core/modules.h"
 
 // clang-format off
 static const struct kafka_module *const modules[KAFKA_MODULES] = {

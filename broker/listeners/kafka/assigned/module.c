@@ -1,10 +1,10 @@
-#include "broker/listeners/kafka/assigned/module.h"
-
+// Consumer groups whose partitions the broker assigns (KIP-848), and the configs of groups.
 #include "broker/listeners/kafka/assigned/classic_requests.h"
 #include "broker/listeners/kafka/assigned/configs.h"
 #include "broker/listeners/kafka/assigned/describe.h"
 #include "broker/listeners/kafka/assigned/group_state.h"
 #include "broker/listeners/kafka/assigned/heartbeat.h"
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/groups/offsets_topic/log.h"
 #include "proto/kafka/assigned.h"
 
@@ -135,13 +135,8 @@ static void module_open(struct kafka_server *server) {
 }
 
 static const struct kafka_handler handlers[] = {
-    {.api = &proto_kafka_consumer_group_heartbeat_api,
-     .version_min = 0,
-     .version_max = 1,
-     .handle = heartbeat_handle},
-    {.api = &proto_kafka_consumer_group_describe_api,
-     .version_min = 0,
-     .version_max = 1,
+    {&proto_kafka_consumer_group_heartbeat_api, 0, 1, .handle = heartbeat_handle},
+    {&proto_kafka_consumer_group_describe_api, 0, 1,
      .handle = kafka_consumer_group_describe_handle},
 };
 

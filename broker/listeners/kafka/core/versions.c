@@ -1,7 +1,7 @@
-#include "broker/listeners/kafka/core/versions.h"
-
+// ApiVersions: tells a client the APIs and versions of all modules.
 #include <ctype.h>
 
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/core/request.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
@@ -93,9 +93,7 @@ static void versions_handle(struct kafka_request *request) {
     kafka_request_answer(request);
 }
 
-static const struct kafka_handler handler = {.api = &proto_kafka_api_versions_api,
-                                             .version_max = 4,
-                                             .handle = versions_handle,
-                                             .precedes_login = true};
+static const struct kafka_handler handler = {&proto_kafka_api_versions_api, 0, 4,
+                                             .handle = versions_handle, .precedes_login = true};
 
 const struct kafka_module kafka_versions_module = {.handlers = &handler, .handler_count = 1};

@@ -1,5 +1,5 @@
-#include "broker/listeners/kafka/fetch/module.h"
-
+// Fetch, ListOffsets and DeleteRecords.
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/fetch/fetch.h"
 #include "broker/listeners/kafka/fetch/log_ends.h"
 #include "broker/listeners/kafka/fetch/session.h"

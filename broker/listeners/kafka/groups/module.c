@@ -1,6 +1,5 @@
 // The module's APIs, and what Kafka gives to the coordinators.
-#include "broker/listeners/kafka/groups/module.h"
-
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/groups/classic/kind.h"
 #include "broker/listeners/kafka/groups/handlers.h"
 #include "broker/listeners/kafka/groups/offsets_topic/views.h"
@@ -55,23 +54,20 @@ static bool server_has_transactions(const struct kafka_server *server) {
     return server->transaction_machines != NULL;
 }
 
-#define HANDLER(name, least, most)                                                   \
-    .api = &proto_kafka_##name##_api, .version_min = (least), .version_max = (most), \
-    .handle = kafka_##name##_handle
-
 static const struct kafka_handler handlers[] = {
-    {HANDLER(find_coordinator, 0, 4)},
-    {HANDLER(join_group, 0, 9)},
-    {HANDLER(sync_group, 0, 5)},
-    {HANDLER(heartbeat, 0, 4)},
-    {HANDLER(leave_group, 0, 5)},
-    {HANDLER(offset_commit, 2, 9)},
-    {HANDLER(txn_offset_commit, 0, 5), .is_offered = server_has_transactions},
-    {HANDLER(offset_delete, 0, 0)},
-    {HANDLER(offset_fetch, 1, 9)},
-    {HANDLER(describe_groups, 0, 6)},
-    {HANDLER(list_groups, 0, 5)},
-    {HANDLER(delete_groups, 0, 2)},
+    {&proto_kafka_find_coordinator_api, 0, 4, .handle = kafka_find_coordinator_handle},
+    {&proto_kafka_join_group_api, 0, 9, .handle = kafka_join_group_handle},
+    {&proto_kafka_sync_group_api, 0, 5, .handle = kafka_sync_group_handle},
+    {&proto_kafka_heartbeat_api, 0, 4, .handle = kafka_heartbeat_handle},
+    {&proto_kafka_leave_group_api, 0, 5, .handle = kafka_leave_group_handle},
+    {&proto_kafka_offset_commit_api, 2, 9, .handle = kafka_offset_commit_handle},
+    {&proto_kafka_txn_offset_commit_api, 0, 5, .handle = kafka_txn_offset_commit_handle,
+     .is_offered = server_has_transactions},
+    {&proto_kafka_offset_delete_api, 0, 0, .handle = kafka_offset_delete_handle},
+    {&proto_kafka_offset_fetch_api, 1, 9, .handle = kafka_offset_fetch_handle},
+    {&proto_kafka_describe_groups_api, 0, 6, .handle = kafka_describe_groups_handle},
+    {&proto_kafka_list_groups_api, 0, 5, .handle = kafka_list_groups_handle},
+    {&proto_kafka_delete_groups_api, 0, 2, .handle = kafka_delete_groups_handle},
 };
 
 const struct kafka_module kafka_groups_module = {.handlers = handlers,

@@ -1,7 +1,7 @@
-#include "broker/listeners/kafka/operating/module.h"
-
+// The module that answers the admin API. It has none of Kafka's APIs.
 #include <string.h>
 
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/operating/listing.h"
 #include "broker/listeners/kafka/operating/operations.h"
 #include "broker/listeners/kafka/operating/requests.h"

@@ -1,15 +1,12 @@
-#include "broker/listeners/kafka/produce/module.h"
-
+// Produce and DescribeProducers. The module's state on a loop is a struct broker_form_scratch.
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/produce/handlers.h"
 #include "broker/listeners/kafka/produce/routes.h"
 
 // Produce is offered from version 0, without which older librdkafka compresses nothing.
 static const struct kafka_handler handlers[] = {
-    {.api = &proto_kafka_produce_api,
-     .version_max = 12,
-     .handle = kafka_produce_handle,
-     .overlaps = true},
-    {.api = &proto_kafka_describe_producers_api, .handle = kafka_describe_producers_handle},
+    {&proto_kafka_produce_api, 0, 12, .handle = kafka_produce_handle, .overlaps = true},
+    {&proto_kafka_describe_producers_api, 0, 0, .handle = kafka_describe_producers_handle},
 };
 
 static void module_open(struct kafka_server *server) {

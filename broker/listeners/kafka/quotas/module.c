@@ -1,7 +1,7 @@
-#include "broker/listeners/kafka/quotas/module.h"
-
+// Client quotas.
 #include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/quotas/limits.h"
 #include "broker/service/manage/table_edits.h"
 #include "proto/decimal.h"

@@ -1,5 +1,5 @@
-#include "broker/listeners/kafka/security/module.h"
-
+// The module for SASL, the users of SCRAM, and ACLs.
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/security/acls.h"
 #include "broker/listeners/kafka/security/login.h"
 #include "broker/listeners/kafka/security/users.h"

@@ -1,7 +1,7 @@
-#include "broker/listeners/kafka/shares/module.h"
-
+// Share groups (KIP-932).
 #include "broker/listeners/kafka/assigned/describe.h"
 #include "broker/listeners/kafka/assigned/heartbeat.h"
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/shares/fetch.h"
 #include "broker/listeners/kafka/shares/kind.h"
 #include "broker/listeners/kafka/shares/offsets.h"
@@ -21,33 +21,14 @@ static void module_open(struct kafka_server *server) {
 }
 
 static const struct kafka_handler handlers[] = {
-    {.api = &proto_kafka_share_group_heartbeat_api,
-     .version_min = 1,
-     .version_max = 1,
-     .handle = heartbeat_handle},
-    {.api = &proto_kafka_share_group_describe_api,
-     .version_min = 1,
-     .version_max = 1,
-     .handle = kafka_share_group_describe_handle},
-    {.api = &proto_kafka_share_fetch_api,
-     .version_min = 1,
-     .version_max = 2,
-     .handle = kafka_share_fetch_handle},
-    {.api = &proto_kafka_share_acknowledge_api,
-     .version_min = 1,
-     .version_max = 2,
-     .handle = kafka_share_acknowledge_handle},
-    {.api = &proto_kafka_describe_share_group_offsets_api,
-     .version_min = 0,
-     .version_max = 1,
+    {&proto_kafka_share_group_heartbeat_api, 1, 1, .handle = heartbeat_handle},
+    {&proto_kafka_share_group_describe_api, 1, 1, .handle = kafka_share_group_describe_handle},
+    {&proto_kafka_share_fetch_api, 1, 2, .handle = kafka_share_fetch_handle},
+    {&proto_kafka_share_acknowledge_api, 1, 2, .handle = kafka_share_acknowledge_handle},
+    {&proto_kafka_describe_share_group_offsets_api, 0, 1,
      .handle = kafka_share_offsets_describe_handle},
-    {.api = &proto_kafka_alter_share_group_offsets_api,
-     .version_min = 0,
-     .version_max = 0,
-     .handle = kafka_share_offsets_alter_handle},
-    {.api = &proto_kafka_delete_share_group_offsets_api,
-     .version_min = 0,
-     .version_max = 0,
+    {&proto_kafka_alter_share_group_offsets_api, 0, 0, .handle = kafka_share_offsets_alter_handle},
+    {&proto_kafka_delete_share_group_offsets_api, 0, 0,
      .handle = kafka_share_offsets_delete_handle},
 };
 

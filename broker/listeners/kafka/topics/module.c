@@ -1,5 +1,5 @@
-#include "broker/listeners/kafka/topics/module.h"
-
+// The module of topics: Metadata, and the administration of topics and their configs.
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "proto/kafka/configs.h"
 #include "proto/kafka/metadata.h"

@@ -1,5 +1,5 @@
-#include "broker/listeners/kafka/transactions/module.h"
-
+// Producer ids and transactions.
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/transactions/coordinator.h"
 #include "broker/listeners/kafka/transactions/handlers.h"
 #include "broker/service/unique_ids.h"
@@ -21,19 +21,18 @@ static bool has_transactions(const struct kafka_server *server) {
     return server->settings->has_transactions;
 }
 
-#define HANDLER(name, highest, offered)                                                            \
-    {                                                                                              \
-        .api = &proto_kafka_##name##_api, .version_max = highest, .handle = kafka_##name##_handle, \
-        .is_offered = offered                                                                      \
-    }
-
 static const struct kafka_handler handlers[] = {
-    HANDLER(init_producer_id, 5, NULL),
-    HANDLER(add_partitions_to_txn, 3, has_transactions),
-    HANDLER(add_offsets_to_txn, 4, has_transactions),
-    HANDLER(end_txn, 5, has_transactions),
-    HANDLER(describe_transactions, 0, has_transactions),
-    HANDLER(list_transactions, 1, has_transactions),
+    {&proto_kafka_init_producer_id_api, 0, 5, .handle = kafka_init_producer_id_handle},
+    {&proto_kafka_add_partitions_to_txn_api, 0, 3, .handle = kafka_add_partitions_to_txn_handle,
+     .is_offered = has_transactions},
+    {&proto_kafka_add_offsets_to_txn_api, 0, 4, .handle = kafka_add_offsets_to_txn_handle,
+     .is_offered = has_transactions},
+    {&proto_kafka_end_txn_api, 0, 5, .handle = kafka_end_txn_handle,
+     .is_offered = has_transactions},
+    {&proto_kafka_describe_transactions_api, 0, 0, .handle = kafka_describe_transactions_handle,
+     .is_offered = has_transactions},
+    {&proto_kafka_list_transactions_api, 0, 1, .handle = kafka_list_transactions_handle,
+     .is_offered = has_transactions},
 };
 
 const struct kafka_module kafka_transactions_module = {.handlers = handlers,
