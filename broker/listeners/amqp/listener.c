@@ -1,6 +1,9 @@
+// AMQP's entry in the table of listeners: its keys of broker.conf, and its start and stop.
 #include "broker/listeners/amqp/listener.h"
 
 #include "broker/listeners/amqp/backlog/backlogs.h"
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/core/queue_events.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/management/management.h"
@@ -9,6 +12,108 @@
 #include "broker/listeners/amqp/session/ports.h"
 #include "broker/listeners/amqp/session/sessions.h"
 #include "broker/listeners/amqp/topology/topology.h"
+#include "broker/service/listener_keys.h"
+#include "runtime/text/comma_list.h"
+
+#define SETTINGS struct amqp_settings
+
+static const struct rt_option keys[] = {
+    // CONNECTIONS
+    {TEXT("amqpListeners", listeners, "",
+          "Ports for AMQP 0-9-1 clients, with commas: amqp://HOST:PORT or amqps://HOST:PORT. An "
+          "empty host is bindAddress.")},
+    {NUMBER("amqpMaxNoOfChannels", channels_max, "2047", 1, UINT16_MAX,
+            "Most channels of an AMQP connection.")},
+    {BYTES("amqpMaxFrameSize", frame_bytes_max, "128K", 4096, 16 << 20,
+           "Largest AMQP frame. A larger message takes several frames.")},
+    {BYTES("geminga.amqpMaxMessageBytes", body_bytes_max, "16M", 1, 64 << 20,
+           "Largest body of an AMQP message. geminga.maxEntrySize limits it, too.")},
+    {NUMBER("amqpHeartBeat", heartbeat_s, "60", 0, UINT16_MAX,
+            "The heartbeat in seconds that AMQP clients are offered. The client decides.")},
+    {TEXT("geminga.amqpProduct", product, "RabbitMQ",
+          "The product that AMQP clients are told. Celery chooses its kind of prefetch by it.")},
+    {TEXT("geminga.amqpVersion", version, "4.2.0",
+          "The version that AMQP clients are told. Some choose RabbitMQ's features by it.")},
+    {NUMBER("geminga.amqpMaxConsumersPerConnection", consumers_max, "65536", 1, INT32_MAX,
+            "Most consumers of an AMQP connection.")},
+    {MILLISECONDS("geminga.amqpHandshakeTimeoutMs", handshake_ms, "10000", 1,
+                  "An AMQP client has to log in and open a vhost within this time.")},
+    {MILLISECONDS("geminga.amqpConsumerTimeoutMs", consumer_timeout_ms, "1800000", 0,
+                  "An AMQP channel is closed if a delivery stays unacknowledged for this time, "
+                  "unless x-consumer-timeout gives another. 0: no limit.")},
+    {MILLISECONDS(
+        "geminga.amqpDeadlockTimeoutMs", deadlock_ms, "10000", 0,
+        "If an AMQP connection holds messages of a queue in memory and is blocked for this time, "
+        "its publishes are refused so that its acknowledgements can be read.")},
+    {BYTES(
+        "geminga.amqpBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
+        "Memory for the messages that all AMQP clients are publishing. Publishers are slowed when "
+        "it runs short.")},
+    {BYTES("geminga.amqpMaxPendingPublishBytes", publish_bytes_max, "8M", 1024, 1 << 30,
+           "Publishes of an AMQP connection wait while this much is not stored yet.")},
+    {BYTES("geminga.amqpMaxTransactionBytes", transaction_bytes_max, "64M", 1024, INT64_MAX,
+           "Most uncommitted bytes in the transactions of an AMQP connection.")},
+
+    // VHOSTS AND THEIR RECORDS
+    {TEXT("amqpTenant", tenant, "public", "The tenant of AMQP vhosts that name none.")},
+    {TEXT("geminga.amqpVhosts", vhosts, "",
+          "Namespaces of AMQP vhosts with other names, with commas: VHOST=TENANT/NAMESPACE.")},
+
+    // QUEUES
+    // The grace time has to end before links give up their requests.
+    {NUMBER("geminga.amqpGraceMs", grace_ms, "2000", AMQP_GRACE_MS_MIN, 20000,
+            "How long an AMQP queue keeps the messages and places of its consumers after a move or "
+            "a broken link. After a crash it delivers nothing for this time."),
+     .unit_ns = RT_NS_PER_MS},
+    {MILLISECONDS("geminga.amqpTtlAllowanceMs", ttl_allowance_ms, "2000", 1,
+                  "Storing and reading an AMQP message may take this long without making it expire "
+                  "for a consumer that was waiting for it.")},
+    {BYTES("geminga.amqpMaxMemoryQueueBytes", memory_queue_bytes_max, "16G", 1024, INT64_MAX,
+           "Size of an exclusive or temporary AMQP queue, in memory and in storage, at which its "
+           "publishers have to wait.")},
+    {BYTES("geminga.amqpMemoryQueuesBytes", memory_queues_bytes, "256M", 1024, INT64_MAX,
+           "Memory for the messages of all exclusive and temporary AMQP queues of a broker. What "
+           "does not fit goes to storage.")},
+
+    // MANAGEMENT
+    {NUMBER("amqpAdminPort", management_port, "-1", -1, UINT16_MAX,
+            "Port of RabbitMQ's management API, such as 15672. It needs amqpListeners. 0 takes a "
+            "free port, -1 none.")},
+    {NUMBER("geminga.amqpAdminPortTls", management_port_tls, "-1", -1, UINT16_MAX,
+            "Port of RabbitMQ's management API with TLS, such as 15671.")},
+    {MILLISECONDS("geminga.amqpStatisticsIntervalMs", sample_ms, "5000", 100,
+                  "Interval of the rates and metrics of AMQP queues and exchanges.")},
+    {NUMBER("geminga.amqpMaxMeteredObjects", metered_max, "10000", 0, INT32_MAX,
+            "Most AMQP queues and exchanges of a broker that have metrics of their own.")},
+};
+
+static bool settings_have_ports(const struct amqp_settings *settings) {
+    const char *list = settings->listeners;
+    return list && rt_comma_list_next(&list).size;
+}
+
+static bool settings_are_enabled(const void *values) {
+    const struct amqp_settings *settings = values;
+    return settings_have_ports(settings) || settings->management_port >= 0;
+}
+
+static rt_err settings_check(const struct broker_config *config, const void *values,
+                             struct rt_why *why) {
+    const struct amqp_settings *settings = values;
+    if (!settings_have_ports(settings))
+        return rt_why_set(
+            why, RT_EINVAL,
+            "amqpAdminPort needs amqpListeners, and --amqp-management-port needs --amqp-port");
+    if (strlen(settings->product) > AMQP_NAME_MAX || strlen(settings->version) > AMQP_NAME_MAX)
+        return rt_why_set(why, RT_EINVAL,
+                          "geminga.amqpProduct and geminga.amqpVersion may have %d bytes",
+                          AMQP_NAME_MAX);
+    rt_err err = amqp_ports_check(config, settings, why);
+    if (!err) err = amqp_management_check(config, settings, why);
+    return err ? err : amqp_vhost_settings_check(settings, why);
+}
+
+// MODULES
 
 // A step of the broker's stop. It runs on the server's loop, and defers `done` there.
 typedef void step_fn(struct amqp_server *server, struct rt_task *done);
@@ -95,7 +200,7 @@ struct state {
 
 // OPENING
 
-rt_err amqp_listener_open(struct broker_listener *listener, struct rt_why *why) {
+static rt_err listener_open(struct broker_listener *listener, struct rt_why *why) {
     const struct broker_service *first = listener->service;
     struct state *state = listener->state = RT_NEW(struct state);
     (void)why;
@@ -113,8 +218,8 @@ rt_err amqp_listener_open(struct broker_listener *listener, struct rt_why *why) 
     return RT_OK;
 }
 
-rt_err amqp_listener_open_loop(struct broker_listener *listener, struct broker_service *service,
-                               struct rt_why *why) {
+static rt_err listener_open_loop(struct broker_listener *listener, struct broker_service *service,
+                                 struct rt_why *why) {
     const struct state *state = listener->state;
     (void)why;
     for (size_t i = 0; i < MODULES; i++) {
@@ -124,8 +229,8 @@ rt_err amqp_listener_open_loop(struct broker_listener *listener, struct broker_s
     return RT_OK;
 }
 
-rt_err amqp_listener_listen(struct broker_listener *listener, struct broker_address *address,
-                            struct rt_why *why) {
+static rt_err listener_listen(struct broker_listener *listener, struct broker_address *address,
+                              struct rt_why *why) {
     const struct state *state = listener->state;
     for (size_t i = 0; i < MODULES; i++) {
         rt_err err = modules[i].listen ? modules[i].listen(state->servers, address, why) : RT_OK;
@@ -177,11 +282,11 @@ static void rounds_begin(struct state *state, bool is_draining, struct rt_task *
     round_begin(state);
 }
 
-void amqp_listener_drain(struct broker_listener *listener, struct rt_task *drained) {
+static void listener_drain(struct broker_listener *listener, struct rt_task *drained) {
     rounds_begin(listener->state, true, drained);
 }
 
-void amqp_listener_close(struct broker_listener *listener, struct rt_task *closed) {
+static void listener_close(struct broker_listener *listener, struct rt_task *closed) {
     rounds_begin(listener->state, false, closed);
 }
 
@@ -196,8 +301,8 @@ static void module_close_next(struct rt_task *task) {
     rt_defer(loop->server->loop, loop->closed);
 }
 
-void amqp_listener_close_loop(struct broker_listener *listener, struct broker_service *service,
-                              struct rt_task *closed) {
+static void listener_close_loop(struct broker_listener *listener, struct broker_service *service,
+                                struct rt_task *closed) {
     const struct state *state = listener->state;
     struct loop_modules *loop = &state->loops[service->index];
     loop->closed = closed;
@@ -205,7 +310,7 @@ void amqp_listener_close_loop(struct broker_listener *listener, struct broker_se
     module_close_next(&loop->task);
 }
 
-void amqp_listener_destroy(struct broker_listener *listener) {
+static void listener_destroy(struct broker_listener *listener) {
     struct state *state = listener->state;
     for (size_t i = MODULES; i--;) {
         for (unsigned loop = 0; modules[i].destroy && loop < state->count; loop++)
@@ -215,3 +320,20 @@ void amqp_listener_destroy(struct broker_listener *listener) {
     rt_free(state->servers);
     rt_free(state);
 }
+
+const struct broker_listener_kind broker_amqp_listener = {
+    .name = AMQP_LISTENER,
+    .keys = keys,
+    .key_count = sizeof(keys) / sizeof(keys[0]),
+    .settings_size = sizeof(struct amqp_settings),
+    .statistics = amqp_statistics,
+    .statistic_count = AMQP_STATISTICS,
+    .is_enabled = settings_are_enabled,
+    .check = settings_check,
+    .open = listener_open,
+    .open_loop = listener_open_loop,
+    .listen = listener_listen,
+    .drain = listener_drain,
+    .close = listener_close,
+    .close_loop = listener_close_loop,
+    .destroy = listener_destroy};

@@ -1,20 +1,9 @@
-// The row of the AMQP listener (keys.c), and the steps of its life in a broker (listener.c).
+// AMQP's entry in the table of listeners.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_LISTENER_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_LISTENER_H
 
 #include "broker/service/listener.h"
 
 extern const struct broker_listener_kind broker_amqp_listener;
-
-rt_err amqp_listener_open(struct broker_listener *listener, struct rt_why *why);
-rt_err amqp_listener_open_loop(struct broker_listener *listener, struct broker_service *service,
-                               struct rt_why *why);
-rt_err amqp_listener_listen(struct broker_listener *listener, struct broker_address *address,
-                            struct rt_why *why);
-void amqp_listener_drain(struct broker_listener *listener, struct rt_task *drained);
-void amqp_listener_close(struct broker_listener *listener, struct rt_task *closed);
-void amqp_listener_close_loop(struct broker_listener *listener, struct broker_service *service,
-                              struct rt_task *closed);
-void amqp_listener_destroy(struct broker_listener *listener);
 
 #endif

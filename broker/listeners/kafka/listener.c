@@ -1,9 +1,14 @@
-// Kafka's entry in the table of listeners, with its keys of broker.conf and its metrics.
+// Kafka's entry in the table of listeners: its keys of broker.conf, metrics, modules and ports, and
+// its start and stop.
 #include "broker/listeners/kafka/listener.h"
 
+#include <assert.h>
+
+#include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/endpoints.h"
+#include "broker/listeners/kafka/core/modules.h"
 #include "broker/listeners/kafka/core/server.h"
-#include "broker/listeners/kafka/ports.h"
+#include "broker/listeners/kafka/core/serving.h"
 #include "broker/listeners/kafka/settings_check.h"
 #include "broker/service/listener_keys.h"
 #include "runtime/text/comma_list.h"
@@ -121,6 +126,137 @@ static bool settings_need_transactions(const void *values) {
     return ((const struct kafka_settings *)values)->has_transactions;
 }
 
+// MODULES
+
+// clang-format off
+static const struct kafka_module *const modules[KAFKA_MODULES] = {
+    [KAFKA_ACCESS] = &kafka_access_module,
+    [KAFKA_VERSIONS] = &kafka_versions_module,
+    [KAFKA_TOPICS] = &kafka_topics_module,
+    [KAFKA_FETCH] = &kafka_fetch_module,
+    [KAFKA_SECURITY] = &kafka_security_module,
+    [KAFKA_QUOTAS] = &kafka_quotas_module,
+    [KAFKA_GROUPS] = &kafka_groups_module,
+    [KAFKA_ASSIGNED] = &kafka_assigned_module,
+    [KAFKA_SHARES] = &kafka_shares_module,
+    [KAFKA_TRANSACTIONS] = &kafka_transactions_module,
+    [KAFKA_PRODUCE] = &kafka_produce_module,
+    [KAFKA_OPERATING] = &kafka_operating_module,
+};
+// clang-format on
+
+static void handlers_register(struct kafka_server *server, const struct kafka_module *module) {
+    for (size_t i = 0; i < module->handler_count; i++) {
+        const struct kafka_handler *handler = &module->handlers[i];
+        const struct proto_kafka_api *api = handler->api;
+        assert(api->key < KAFKA_API_KEYS && !server->handlers[api->key]);
+        assert(handler->version_min >= api->version_min &&
+               handler->version_max <= api->version_max);
+        if (!handler->is_offered || handler->is_offered(server))
+            server->handlers[api->key] = handler;
+    }
+}
+
+// STARTING AND STOPPING
+
+enum { LOG_LINES_A_SECOND = 5 };
+
+struct ports {
+    struct broker_net *net;
+    struct kafka_endpoints endpoints;
+    struct kafka_server servers[];
+};
+
+static rt_err listener_open(struct broker_listener *listener, struct rt_why *why) {
+    const struct broker_service *first = listener->service;
+    struct ports *ports = listener->state =
+        rt_alloc_zero(1, sizeof(*ports) + first->count * sizeof(ports->servers[0]));
+    (void)why;
+    ports->net = kafka_net_new(listener);
+    for (unsigned i = 0; i < first->count; i++) {
+        ports->servers[i] = (struct kafka_server){.loop = first->all[i]->loop,
+                                                  .service = first->all[i],
+                                                  .listener = listener,
+                                                  .settings = listener->settings,
+                                                  .all = ports->servers,
+                                                  .log_limit.burst = LOG_LINES_A_SECOND};
+        rt_list_init(&ports->servers[i].conns);
+        rt_list_init(&ports->servers[i].reservations);
+        rt_list_init(&ports->servers[i].overdrafts);
+        rt_list_init(&ports->servers[i].batch_checks);
+        broker_net_loop(ports->net, i)->owner = &ports->servers[i];
+    }
+    return RT_OK;
+}
+
+static rt_err listener_open_loop(struct broker_listener *listener, struct broker_service *service,
+                                 struct rt_why *why) {
+    struct kafka_server *server = &((struct ports *)listener->state)->servers[service->index];
+    (void)why;
+    server->modules = modules;
+    for (size_t i = 0; i < KAFKA_MODULES; i++) {
+        if (modules[i]->open) modules[i]->open(server);
+    }
+    for (size_t i = 0; i < KAFKA_MODULES; i++) handlers_register(server, modules[i]);
+    return RT_OK;
+}
+
+// Without an entry in kafkaAdvertisedListeners, the port's own listening address is advertised.
+static void endpoint_advertise(struct broker_endpoint *endpoint, const char *advertised) {
+    struct broker_endpoint shown;
+    if (!kafka_endpoint_find(advertised, endpoint->scheme, &shown)) shown = *endpoint;
+    endpoint->advertised_host = shown.host.size ? shown.host : RT_BYTES_LITERAL("*");
+    endpoint->advertised_port = shown.port;
+}
+
+static rt_err listener_listen(struct broker_listener *listener, struct broker_address *address,
+                              struct rt_why *why) {
+    const struct kafka_settings *settings = listener->settings;
+    struct ports *ports = listener->state;
+    struct kafka_endpoints *all = &ports->endpoints;
+    rt_err err = kafka_endpoints_parse(settings->listeners, all, why);
+    for (size_t i = 0; !err && i < all->count; i++) {
+        endpoint_advertise(&all->items[i], settings->advertised_listeners);
+        err = kafka_endpoint_set_security(&all->items[i], settings->protocol_map, why);
+    }
+    if (err) return rt_why_prefix(why, err, "kafkaListeners");
+    return broker_net_listen(ports->net, all->items, all->count, listener->service->host, address,
+                             why);
+}
+
+static void listener_drain(struct broker_listener *listener, struct rt_task *drained) {
+    const struct ports *ports = listener->state;
+    broker_net_drain(ports->net, drained);
+}
+
+static void listener_close(struct broker_listener *listener, struct rt_task *closed) {
+    const struct ports *ports = listener->state;
+    broker_net_close(ports->net, closed);
+}
+
+static void listener_close_loop(struct broker_listener *listener, struct broker_service *service,
+                                struct rt_task *closed) {
+    struct kafka_server *server = &((struct ports *)listener->state)->servers[service->index];
+    for (size_t i = KAFKA_MODULES; server->modules && i-- > 0;) {
+        if (modules[i]->close) modules[i]->close(server);
+    }
+    rt_defer(service->loop, closed);
+}
+
+static void listener_destroy(struct broker_listener *listener) {
+    struct ports *ports = listener->state;
+    for (unsigned loop = 0; loop < listener->service->count; loop++) {
+        struct kafka_server *server = &ports->servers[loop];
+        for (size_t i = KAFKA_MODULES; server->modules && i-- > 0;) {
+            if (modules[i]->destroy) modules[i]->destroy(server);
+        }
+        rt_buf_fini(&server->encoded);
+        rt_buf_fini(&server->gaps);
+    }
+    broker_net_free(ports->net);
+    rt_free(ports);
+}
+
 const struct broker_listener_kind broker_kafka_listener = {
     .name = KAFKA_LISTENER,
     .keys = keys,
@@ -132,10 +268,10 @@ const struct broker_listener_kind broker_kafka_listener = {
     .is_enabled = settings_are_enabled,
     .needs_transactions = settings_need_transactions,
     .check = kafka_settings_check,
-    .open = kafka_listener_open,
-    .open_loop = kafka_listener_open_loop,
-    .listen = kafka_listener_listen,
-    .drain = kafka_listener_drain,
-    .close = kafka_listener_close,
-    .close_loop = kafka_listener_close_loop,
-    .destroy = kafka_listener_destroy};
+    .open = listener_open,
+    .open_loop = listener_open_loop,
+    .listen = listener_listen,
+    .drain = listener_drain,
+    .close = listener_close,
+    .close_loop = listener_close_loop,
+    .destroy = listener_destroy};

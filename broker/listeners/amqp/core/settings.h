@@ -1,4 +1,4 @@
-// The values of the AMQP listener's keys in broker.conf. keys.c has their names and meanings.
+// The values of the AMQP listener's keys in broker.conf. listener.c has their names.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_SETTINGS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_CORE_SETTINGS_H
 
