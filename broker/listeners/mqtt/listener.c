@@ -139,47 +139,16 @@ static void session_limits_warn(const struct mqtt_settings *settings) {
 
 // STARTING AND STOPPING
 
-// The state that a folder has on each loop. Any function may be NULL.
-struct module {
-    void (*open)(struct mqtt_server *server);
-    // Runs on the server's loop after the topics have closed, and defers `closed` there.
-    void (*close)(struct mqtt_server *server, struct rt_task *closed);
-    // Runs on the first loop when all loops have closed, also for a loop that never opened.
-    void (*destroy)(struct mqtt_server *server);
-};
-
-// Modules open in this order, and close one after the other in the opposite order.
-static const struct module modules[] = {
-    // LINKS
-    {.open = mqtt_rules_source_open, .close = mqtt_rules_source_close},
-
-    // FEEDS
-    {.open = mqtt_feeds_open_loop},
-
-    // SHARDS
-    {.open = mqtt_shard_module_open,
-     .close = mqtt_shard_module_close,
-     .destroy = mqtt_shard_module_destroy},
-
-    // OPERATORS
-    {.open = mqtt_operating_open, .close = mqtt_operating_close},
-
-    // FRONT
-    {.open = mqtt_front_open_in_broker, .close = mqtt_front_close_in_broker},
-};
-enum { MODULES = sizeof(modules) / sizeof(modules[0]) };
-
-struct loop_modules {
-    struct mqtt_server *server;
-    size_t open_count;
-    struct rt_task close_next, *closed;
+struct loop_state {
+    struct mqtt_server *server;  // NULL: the loop was never opened
+    struct rt_task shards_closed, *closed;
 };
 
 struct state {
     struct rt_arena arena;
     struct mqtt_endpoints endpoints;
     struct mqtt_server *servers;
-    struct loop_modules *loops;
+    struct loop_state *loops;
     struct broker_net *net;
 };
 
@@ -212,7 +181,6 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
                                                  .index = i,
                                                  .count = first->count,
                                                  .opened_ns = rt_loop_now(first->loop)};
-        state->loops[i].server = &state->servers[i];
     }
     state->net = mqtt_front_net_new(state->servers);
     listener->state = state;
@@ -222,11 +190,14 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
 static rt_err listener_open_loop(struct broker_listener *listener, struct broker_service *service,
                                  struct rt_why *why) {
     const struct state *state = listener->state;
+    struct mqtt_server *server = &state->servers[service->index];
     (void)why;
-    for (size_t i = 0; i < MODULES; i++) {
-        if (modules[i].open) modules[i].open(&state->servers[service->index]);
-    }
-    state->loops[service->index].open_count = MODULES;
+    mqtt_rules_source_open(server);
+    mqtt_feeds_open_loop(server);
+    mqtt_shard_module_open(server);
+    mqtt_operating_open(server);
+    mqtt_front_open_in_broker(server);
+    state->loops[service->index].server = server;
     return RT_OK;
 }
 
@@ -248,30 +219,29 @@ static void listener_close(struct broker_listener *listener, struct rt_task *clo
     broker_net_close(state->net, closed);
 }
 
-static void module_close_next(struct rt_task *task) {
-    struct loop_modules *loop = rt_container_of(task, struct loop_modules, close_next);
-    while (loop->open_count) {
-        const struct module *module = &modules[--loop->open_count];
-        if (module->close) return module->close(loop->server, task);
-    }
+static void on_shards_closed(struct rt_task *task) {
+    const struct loop_state *loop = rt_container_of(task, struct loop_state, shards_closed);
+    mqtt_rules_source_close(loop->server);
     rt_defer(loop->server->loop, loop->closed);
 }
 
+// Closes in the opposite order of listener_open_loop.
 static void listener_close_loop(struct broker_listener *listener, struct broker_service *service,
                                 struct rt_task *closed) {
     const struct state *state = listener->state;
-    struct loop_modules *loop = &state->loops[service->index];
+    struct loop_state *loop = &state->loops[service->index];
+    if (!loop->server) return rt_defer(service->loop, closed);
     loop->closed = closed;
-    rt_task_init(&loop->close_next, module_close_next, "mqtt.close");
-    module_close_next(&loop->close_next);
+    mqtt_front_close_in_broker(loop->server);
+    mqtt_operating_close(loop->server);
+    rt_task_init(&loop->shards_closed, on_shards_closed, "mqtt.close");
+    mqtt_shard_module_close(loop->server, &loop->shards_closed);
 }
 
 static void listener_destroy(struct broker_listener *listener) {
     struct state *state = listener->state;
-    for (size_t i = MODULES; i--;) {
-        for (unsigned loop = 0; modules[i].destroy && loop < state->servers->count; loop++)
-            modules[i].destroy(&state->servers[loop]);
-    }
+    for (unsigned i = 0; i < state->servers->count; i++)
+        mqtt_shard_module_destroy(&state->servers[i]);
     broker_net_free(state->net);
     state_free(state);
 }

@@ -27,10 +27,9 @@ void mqtt_front_open_in_broker(struct mqtt_server *server) {
     }
 }
 
-void mqtt_front_close_in_broker(struct mqtt_server *server, struct rt_task *closed) {
+void mqtt_front_close_in_broker(struct mqtt_server *server) {
     for (size_t i = 0; i < server->endpoints->count; i++)
         mqtt_rules_watch_end(&server->endpoint_watches[i].rules);
     rt_free(server->endpoint_watches);
     mqtt_front_close(server);
-    rt_defer(server->loop, closed);
 }

@@ -5,6 +5,6 @@
 #include "broker/listeners/mqtt/core/server.h"
 
 void mqtt_front_open_in_broker(struct mqtt_server *server);
-void mqtt_front_close_in_broker(struct mqtt_server *server, struct rt_task *closed);
+void mqtt_front_close_in_broker(struct mqtt_server *server);
 
 #endif

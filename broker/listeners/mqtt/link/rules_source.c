@@ -101,8 +101,7 @@ void mqtt_rules_source_open(struct mqtt_server *server) {
     broker_remote_handler_add(server->service, &handler);
 }
 
-void mqtt_rules_source_close(struct mqtt_server *server, struct rt_task *closed) {
+void mqtt_rules_source_close(struct mqtt_server *server) {
     struct mqtt_offered_rules *offer, *next;
     HASH_ITER (hh, server->offered_rules, offer, next) offer_free(server, offer);
-    rt_defer(server->loop, closed);
 }

@@ -13,6 +13,6 @@
 #define MQTT_RULES_HANDLER "mqtt.rules"
 
 void mqtt_rules_source_open(struct mqtt_server *server);
-void mqtt_rules_source_close(struct mqtt_server *server, struct rt_task *closed);
+void mqtt_rules_source_close(struct mqtt_server *server);
 
 #endif

@@ -53,9 +53,8 @@ void mqtt_operating_open(struct mqtt_server *server) {
 }
 
 // The admin API has ended its calls before the listeners close.
-void mqtt_operating_close(struct mqtt_server *server, struct rt_task *closed) {
+void mqtt_operating_close(struct mqtt_server *server) {
     broker_operator_door_close(&server->operating->door);
     rt_free(server->operating);
     server->operating = NULL;
-    rt_defer(server->loop, closed);
 }

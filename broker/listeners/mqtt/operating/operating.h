@@ -7,6 +7,6 @@
 #include "broker/listeners/mqtt/core/server.h"
 
 void mqtt_operating_open(struct mqtt_server *server);
-void mqtt_operating_close(struct mqtt_server *server, struct rt_task *closed);
+void mqtt_operating_close(struct mqtt_server *server);
 
 #endif
