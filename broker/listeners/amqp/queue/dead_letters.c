@@ -8,8 +8,9 @@
 #include "broker/listeners/amqp/queue/handover.h"
 #include "broker/listeners/amqp/topology/route.h"
 #include "broker/service/identity/further.h"
-#include "runtime/digest/siphash.h"
 #include "runtime/backoff.h"
+#include "runtime/digest/siphash.h"
+#include "runtime/sort.h"
 
 enum {
     LETTERS_MAX = 512,  // under way
@@ -157,11 +158,6 @@ static bool origins_record(struct amqp_dead_letters *letters, const struct amqp_
 
 // COPIES
 
-static int ids_compare(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void copies_reserve(struct amqp_taken *taken, size_t more) {
     size_t count = taken->copies ? taken->copies->count : 0;
     taken->copies =
@@ -170,7 +166,7 @@ static void copies_reserve(struct amqp_taken *taken, size_t more) {
 }
 
 static bool copies_include(const struct amqp_copies *copies, uint64_t queue) {
-    return bsearch(&queue, copies->queues, copies->count, sizeof(queue), ids_compare) != NULL;
+    return bsearch(&queue, copies->queues, copies->count, sizeof(queue), rt_order_u64) != NULL;
 }
 
 // FAILURES
@@ -187,7 +183,7 @@ static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *tak
     const struct amqp_queue *queue = letters->queue;
     const struct amqp_queue_address *address = &queue->definition->address;
     uint64_t now_ns = amqp_queue_now_ns(queue);
-    qsort(taken->copies->queues, taken->copies->count, sizeof(uint64_t), ids_compare);
+    qsort(taken->copies->queues, taken->copies->count, sizeof(uint64_t), rt_order_u64);
     if (rt_list_is_empty(&letters->failed))
         letters->retry_ns = now_ns + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
     rt_list_push_back(&letters->failed, &taken->link);

@@ -16,9 +16,10 @@
 #include "broker/listeners/amqp/session/guard.h"
 #include "broker/listeners/amqp/topology/route.h"
 #include "proto/amqp/tables.h"
+#include "runtime/backoff.h"
 #include "runtime/hash.h"
 #include "runtime/machine.h"
-#include "runtime/backoff.h"
+#include "runtime/sort.h"
 
 enum {
     // The number of failed messages retried in each round. Each success among them allows two more.
@@ -216,13 +217,9 @@ static bool transfer_has_lost_choice(const struct transfer *transfer) {
     return false;
 }
 
-static int id_compare(const void *a, const void *b) {
-    return memcmp(a, b, sizeof(uint64_t));
-}
-
 static bool transfer_has_served(const struct transfer *transfer, uint64_t id) {
     const size_t count = transfer->served.size / sizeof(id);
-    return count && bsearch(&id, transfer->served.data, count, sizeof(id), id_compare);
+    return count && bsearch(&id, transfer->served.data, count, sizeof(id), rt_order_u64);
 }
 
 static void transfer_unroute(struct transfer *transfer) {
@@ -232,7 +229,7 @@ static void transfer_unroute(struct transfer *transfer) {
         if (target->is_settled) rt_buf_append(served, RT_BYTES(&target->id, sizeof(target->id)));
     }
     if (served->size)
-        qsort(served->data, served->size / sizeof(uint64_t), sizeof(uint64_t), id_compare);
+        qsort(served->data, served->size / sizeof(uint64_t), sizeof(uint64_t), rt_order_u64);
     rt_list_push_back(&transfer->inlet->unrouted, &transfer->link);
     inlet_wake(transfer->inlet);
 }

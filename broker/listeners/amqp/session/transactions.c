@@ -6,6 +6,7 @@
 #include "broker/listeners/amqp/session/permits.h"
 #include "broker/listeners/amqp/session/pressure.h"
 #include "broker/listeners/amqp/session/subscribers.h"
+#include "runtime/sort.h"
 
 enum { PUBLISHES_UNTIMED = 16 };
 
@@ -156,10 +157,6 @@ static bool target_next(const struct amqp_channel *channel, struct rt_reader *r,
     return false;
 }
 
-static int id_compare(const void *a, const void *b) {
-    return memcmp(a, b, sizeof(uint64_t));
-}
-
 // Sets `makes_room` of the uncommitted settlements.
 static void settlements_mark(struct amqp_channel *channel) {
     size_t count;
@@ -176,11 +173,11 @@ static void settlements_mark(struct amqp_channel *channel) {
     }
     if (!ids.data) return;
     const size_t id_count = ids.size / sizeof(uint64_t);
-    qsort(ids.data, id_count, sizeof(uint64_t), id_compare);
+    qsort(ids.data, id_count, sizeof(uint64_t), rt_order_u64);
     for (size_t i = 0; i < count; i++) {
         const uint64_t id = settlements[i].delivery.subscriber->queue->address.id;
         settlements[i].makes_room =
-            bsearch(&id, ids.data, id_count, sizeof(id), id_compare) != NULL;
+            bsearch(&id, ids.data, id_count, sizeof(id), rt_order_u64) != NULL;
     }
     rt_buf_fini(&ids);
 }

@@ -2,19 +2,7 @@
 
 #include <stdlib.h>
 
-// Sorts, removes repetitions, and returns how many items are left.
-static size_t items_sort(void *items, size_t count, size_t size,
-                         int (*compare)(const void *, const void *)) {
-    if (!count) return 0;
-    qsort(items, count, size, compare);
-    uint8_t *bytes = items;
-    size_t kept = 1;
-    for (size_t i = 1; i < count; i++) {
-        if (compare(bytes + (kept - 1) * size, bytes + i * size) != 0)
-            memmove(bytes + kept++ * size, bytes + i * size, size);
-    }
-    return kept;
-}
+#include "runtime/sort.h"
 
 // PARTITIONS
 
@@ -36,7 +24,7 @@ struct kafka_partition_set kafka_partition_set_new(size_t capacity, struct rt_ar
 
 void kafka_partition_set_sort(struct kafka_partition_set *set) {
     set->items_count =
-        items_sort(set->items, set->items_count, sizeof(*set->items), partition_compare);
+        rt_sort_unique(set->items, set->items_count, sizeof(*set->items), partition_compare);
 }
 
 const struct kafka_partition_id *kafka_partition_set_find(struct kafka_partition_set set,
@@ -115,21 +103,18 @@ struct proto_kafka_topic_id_partitions *kafka_partition_set_to_topics(
 
 // NAMES
 
-static int name_compare(const void *a, const void *b) {
-    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
-}
-
 struct kafka_name_set kafka_name_set_from(const struct rt_bytes *names, size_t count,
                                           struct rt_arena *arena) {
     if (!names) return (struct kafka_name_set){0};
     struct rt_bytes *items = rt_arena_zero(arena, count, sizeof(*items));
     for (size_t i = 0; i < count; i++) items[i] = rt_arena_copy(arena, names[i]);
-    return (struct kafka_name_set){items, items_sort(items, count, sizeof(*items), name_compare)};
+    return (struct kafka_name_set){items,
+                                   rt_sort_unique(items, count, sizeof(*items), rt_order_bytes)};
 }
 
 const struct rt_bytes *kafka_name_set_find(struct kafka_name_set set, struct rt_bytes name) {
     if (!set.items_count) return NULL;
-    return bsearch(&name, set.items, set.items_count, sizeof(name), name_compare);
+    return bsearch(&name, set.items, set.items_count, sizeof(name), rt_order_bytes);
 }
 
 bool kafka_name_set_has(struct kafka_name_set set, struct rt_bytes name) {

@@ -1,12 +1,12 @@
 // DescribeTopicPartitions: what Metadata tells of topics, in pages that ascend by name. Only the
 // topics of the page have their operations checked and their owners found.
-#include <stdlib.h>
 
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/listeners/kafka/topics/leader_epochs.h"
 #include "broker/listeners/kafka/topics/nodes.h"
 #include "broker/listeners/kafka/topics/replicas.h"
 #include "proto/kafka/metadata.h"
+#include "runtime/sort.h"
 
 enum { PAGE_PARTITIONS_MAX = 2000 };  // Kafka's default
 
@@ -147,14 +147,12 @@ static void keys_build(struct kafka_request *request, struct kafka_lookup *looku
     const struct proto_kafka_describe_topic_partitions_request *body = request->body;
     struct kafka_topic_key *keys =
         rt_arena_zero(&request->arena, body->topics_count + 1, sizeof(*keys));
-    for (size_t i = 0; i < body->topics_count; i++) keys[i].name = body->topics[i].name;
-    qsort(keys, body->topics_count, sizeof(*keys), kafka_topic_keys_compare);
+    size_t count = 0;
     for (size_t i = 0; i < body->topics_count; i++) {
-        bool is_repeated =
-            lookup->count && !kafka_topic_keys_compare(&keys[i], &keys[lookup->count - 1]);
-        if (!is_repeated && !is_before_cursor(request, keys[i].name))
-            keys[lookup->count++] = keys[i];
+        if (!is_before_cursor(request, body->topics[i].name))
+            keys[count++].name = body->topics[i].name;
     }
+    lookup->count = rt_sort_unique(keys, count, sizeof(*keys), kafka_topic_keys_compare);
     lookup->keys = keys;
     lookup->lists = !body->topics_count;
 }

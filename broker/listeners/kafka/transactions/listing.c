@@ -9,6 +9,7 @@
 #include "broker/listeners/kafka/transactions/ids.h"
 #include "broker/names/kafka.h"
 #include "broker/records/partitions.h"
+#include "runtime/sort.h"
 
 // Kafka's states. The first ones are those of enum kafka_txn_status, and the last two never occur.
 enum { PREPARE_COMMIT = KAFKA_STATUS_ABORTED + 1, STATES = PREPARE_COMMIT + 3 };
@@ -174,14 +175,9 @@ void kafka_describe_transactions_handle(struct kafka_request *request) {
 
 struct listing {
     bool states[STATES];    // that the filter names
-    int64_t *producer_ids;  // of the filter, ascending
+    int64_t *producer_ids;  // of the filter, ascending as unsigned numbers
     struct rt_buf items;
 };
-
-static int number_compare(const void *a, const void *b) {
-    int64_t one = *(const int64_t *)a, other = *(const int64_t *)b;
-    return (one > other) - (one < other);
-}
 
 static bool is_listed(const struct kafka_request *request, const struct kafka_txn_id *id,
                       uint64_t now_ms) {
@@ -194,7 +190,7 @@ static bool is_listed(const struct kafka_request *request, const struct kafka_tx
         return false;
     return !body->producer_id_filters_count ||
            bsearch(&record->producer.id, self->producer_ids, body->producer_id_filters_count,
-                   sizeof(int64_t), number_compare);
+                   sizeof(int64_t), rt_order_u64);
 }
 
 static void ids_list(struct kafka_request *request, void *ids) {
@@ -274,7 +270,7 @@ void kafka_list_transactions_handle(struct kafka_request *request) {
     size_t count = body->producer_id_filters_count;
     self->producer_ids = rt_arena_zero(&request->arena, count + 1, sizeof(int64_t));
     for (size_t i = 0; i < count; i++) self->producer_ids[i] = body->producer_id_filters[i];
-    qsort(self->producer_ids, count, sizeof(int64_t), number_compare);
+    qsort(self->producer_ids, count, sizeof(int64_t), rt_order_u64);
     state_filters_read(request, self);
     kafka_machines_visit(request, request->server->transaction_machines, ids_list, on_listed);
 }

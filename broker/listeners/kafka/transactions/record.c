@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "broker/service/rpc/remote_wire.h"
+#include "runtime/sort.h"
 
 #define GROUP_PREFIX RT_BYTES_LITERAL("group:")
 
@@ -39,25 +40,15 @@ bool kafka_txn_member_is_group(struct rt_bytes member, struct rt_bytes *group) {
     return rt_bytes_starts_with(member, GROUP_PREFIX);
 }
 
-static int member_compare(const void *a, const void *b) {
-    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
-}
-
 void kafka_txn_members_sort(struct kafka_txn_members *members) {
-    struct rt_bytes *items = members->items;
-    size_t kept = 1;
-    if (!members->count) return;
-    qsort(items, members->count, sizeof(*items), member_compare);
-    for (size_t i = 1; i < members->count; i++) {
-        if (!rt_bytes_equal(items[i], items[kept - 1])) items[kept++] = items[i];
-    }
-    members->count = kept;
+    members->count =
+        rt_sort_unique(members->items, members->count, sizeof(*members->items), rt_order_bytes);
 }
 
 bool kafka_txn_members_include(struct kafka_txn_members all, struct kafka_txn_members some) {
     if (some.count > all.count) return false;
     for (size_t i = 0; i < some.count; i++) {
-        if (!bsearch(&some.items[i], all.items, all.count, sizeof(*all.items), member_compare))
+        if (!bsearch(&some.items[i], all.items, all.count, sizeof(*all.items), rt_order_bytes))
             return false;
     }
     return true;

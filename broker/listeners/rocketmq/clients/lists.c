@@ -1,10 +1,10 @@
 // Lists of clients on all brokers: the members of a group, and connections for mqadmin.
-#include <stdlib.h>
 
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "runtime/json/json.h"
 #include "runtime/json/strings.h"
+#include "runtime/sort.h"
 
 // MEMBERS. Requests for one group share a fan-out query, but only one that begins after they have
 // arrived. So a client sees all heartbeats that were answered before it asked.
@@ -33,22 +33,14 @@ void rocketmq_ids_visit(struct rocketmq_visit *visit) {
     rocketmq_visit_end(visit);
 }
 
-static int id_compare(const void *a, const void *b) {
-    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
-}
-
 // A client that has connected anew may still have its former connection, so ids can repeat.
 size_t rocketmq_ids_sort(struct rt_bytes answers, struct rt_buf *list) {
     for (struct rt_reader reader = rt_reader_over(answers); rt_reader_left(&reader);) {
         const struct rt_bytes id = broker_sized_read(&reader);
         rt_buf_append(list, RT_BYTES(&id, sizeof(id)));
     }
-    struct rt_bytes *ids = (void *)list->data;
-    size_t count = list->size / sizeof(*ids), kept = 0;
-    if (count) qsort(ids, count, sizeof(*ids), id_compare);
-    for (size_t i = 0; i < count; i++)
-        if (!kept || !rt_bytes_equal(ids[kept - 1], ids[i])) ids[kept++] = ids[i];
-    return kept;
+    return rt_sort_unique(list->data, list->size / sizeof(struct rt_bytes), sizeof(struct rt_bytes),
+                          rt_order_bytes);
 }
 
 static void ids_print(struct rt_bytes answers, struct rt_buf *out) {

@@ -7,6 +7,7 @@
 #include "broker/listeners/kafka/groups/offsets_topic/log.h"
 #include "broker/service/groups/coordinator.h"
 #include "proto/kafka/groups.h"
+#include "runtime/sort.h"
 
 enum { SKIP_ASSIGNMENT_SINCE = 9 };
 
@@ -192,10 +193,6 @@ static int16_t classic_check_member(struct coord_group *group,
                                       coord_now_ms(group->groups));
 }
 
-static int topics_compare(const void *a, const void *b) {
-    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
-}
-
 static bool subscribed_topics_list(const struct kafka_classic *classic, struct rt_buf *topics) {
     rt_buf_clear(topics);
     if (!rt_bytes_equal(rt_buf_bytes(&classic->protocol_type), RT_BYTES_LITERAL("consumer")))
@@ -206,7 +203,7 @@ static bool subscribed_topics_list(const struct kafka_classic *classic, struct r
     }
     if (topics->size)
         qsort(topics->data, topics->size / sizeof(struct rt_bytes), sizeof(struct rt_bytes),
-              topics_compare);
+              rt_order_bytes);
     return true;
 }
 
@@ -217,7 +214,7 @@ static bool classic_subscribes_to(struct coord_group *group, struct rt_bytes top
     self->topics_changes = self->classic.changes;
     size_t count = self->topics.size / sizeof(topic);
     return !self->are_topics_known ||
-           (count && bsearch(&topic, self->topics.data, count, sizeof(topic), topics_compare));
+           (count && bsearch(&topic, self->topics.data, count, sizeof(topic), rt_order_bytes));
 }
 
 static void classic_list_assigned(const struct coord_group *group, coord_assigned_fn *each,
