@@ -2,6 +2,7 @@
 
 #include "broker/forms/amqp_envelope.h"
 #include "broker/listeners/amqp/core/history.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/amqp/tables.h"
 #include "proto/protobuf/protobuf.h"
 
@@ -9,11 +10,6 @@ enum { FIXED_SIZE = 3 };  // the version and the lengths of exchange and routing
 
 static size_t sized_field_size(struct rt_bytes part) {
     return proto_pb_varint_size(part.size) + part.size;
-}
-
-static void sized_field_write(struct rt_writer *w, struct rt_bytes part) {
-    rt_write_varint(w, part.size);
-    rt_write_bytes(w, part);
 }
 
 size_t amqp_envelope_size(const struct amqp_message *message) {
@@ -26,9 +22,9 @@ void amqp_envelope_write(struct rt_writer *w, const struct amqp_message *message
     rt_write_u8(w, BROKER_ENVELOPE_VERSION);
     proto_amqp_write_short(w, message->exchange);
     proto_amqp_write_short(w, message->routing_key);
-    sized_field_write(w, message->properties);
-    sized_field_write(w, message->bcc);
-    sized_field_write(w, message->deaths);
+    broker_sized_write(w, message->properties);
+    broker_sized_write(w, message->bcc);
+    broker_sized_write(w, message->deaths);
 }
 
 void amqp_envelope_read(struct rt_reader *r, struct amqp_message *draft) {

@@ -20,6 +20,8 @@
 
 #include <assert.h>
 
+#include "broker/service/rpc/remote_wire.h"
+
 enum {
     QOS_MASK = 0x03,
     RETAIN = 0x04,
@@ -99,15 +101,6 @@ static size_t field_size(struct rt_bytes bytes) {
     return proto_mqtt_varint_size(bytes.size) + bytes.size;
 }
 
-static void write_field(struct rt_writer *w, struct rt_bytes bytes) {
-    rt_write_varint(w, bytes.size);
-    rt_write_bytes(w, bytes);
-}
-
-static struct rt_bytes read_field(struct rt_reader *r) {
-    return rt_read_bytes(r, rt_read_varint(r));
-}
-
 static size_t extension_size(const struct mqtt_message *message) {
     return 1 + field_size(message->origin) +
            (message->will_since_ms ? 1 + proto_mqtt_varint_size(message->will_since_ms) : 0);
@@ -116,14 +109,14 @@ static size_t extension_size(const struct mqtt_message *message) {
 static void extension_read(struct rt_bytes extension, struct mqtt_message *message) {
     struct rt_reader r = rt_reader_over(extension);
     if (rt_read_u8(&r) != ORIGIN_TAG) return;
-    message->origin = read_field(&r);
+    message->origin = broker_sized_read(&r);
     if (rt_read_u8(&r) == WILL_TAG) message->will_since_ms = rt_read_varint(&r);
 }
 
 static void extension_write(struct rt_writer *w, const struct mqtt_message *message) {
     rt_write_varint(w, extension_size(message));
     rt_write_u8(w, ORIGIN_TAG);
-    write_field(w, message->origin);
+    broker_sized_write(w, message->origin);
     if (message->will_since_ms) rt_write_u8(w, WILL_TAG);
     if (message->will_since_ms) rt_write_varint(w, message->will_since_ms);
 }
@@ -147,7 +140,7 @@ static void role_split(struct mqtt_message *message) {
     struct rt_reader r = rt_reader_over(message->role);
     if (rt_read_u8(&r)) return;
     struct mqtt_message split = *message;
-    extension_read(read_field(&r), &split);
+    extension_read(broker_sized_read(&r), &split);
     split.role = rt_read_bytes(&r, rt_reader_left(&r));
     if (split.origin.size) *message = split;
 }
@@ -170,15 +163,14 @@ void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message)
     rt_write_u8(w, (uint8_t)flags);
     rt_write_varint(w, message->published_ms);
     if (flags & EXPIRES) rt_write_varint(w, message->expiry_s);
-    write_field(w, message->topic);
-    if (flags & HAS_PROPERTIES) write_field(w, message->properties);
+    broker_sized_write(w, message->topic);
+    if (flags & HAS_PROPERTIES) broker_sized_write(w, message->properties);
     if (flags & HAS_PUBLISHER) {
-        write_field(w, message->client);
+        broker_sized_write(w, message->client);
         role_write(w, message);
     }
     if (flags & HAS_EXTENSION) extension_write(w, message);
-    rt_write_varint(w, message->payload.size);
-    rt_write_bytes(w, message->payload);
+    broker_sized_write(w, message->payload);
 }
 
 void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
@@ -188,15 +180,15 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
     message->published_ms = rt_read_varint(r);
     uint64_t expiry_s = flags & EXPIRES ? rt_read_varint(r) : 0;
     message->expiry_s = (uint32_t)expiry_s;
-    message->topic = read_field(r);
-    if (flags & HAS_PROPERTIES) message->properties = read_field(r);
+    message->topic = broker_sized_read(r);
+    if (flags & HAS_PROPERTIES) message->properties = broker_sized_read(r);
     if (flags & HAS_PUBLISHER) {
-        message->client = read_field(r);
-        message->role = read_field(r);
+        message->client = broker_sized_read(r);
+        message->role = broker_sized_read(r);
     }
-    if (flags & HAS_EXTENSION) extension_read(read_field(r), message);
+    if (flags & HAS_EXTENSION) extension_read(broker_sized_read(r), message);
     if (message->retain && !message->origin.size) role_split(message);
-    message->payload = read_field(r);
+    message->payload = broker_sized_read(r);
     if (flags & OTHER_LAYOUT || message->qos > PROTO_MQTT_QOS_MAX || expiry_s > UINT32_MAX ||
         message->topic.size > PROTO_MQTT_STRING_MAX)
         rt_reader_fail(r);

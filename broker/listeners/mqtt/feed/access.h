@@ -30,14 +30,4 @@ static inline uint64_t mqtt_retry_ns(unsigned failures) {
     return 20 * RT_NS_PER_MS << (failures < doublings_max ? failures : doublings_max);
 }
 
-// A text in a record or call, with its length in front.
-static inline void mqtt_text_write(struct rt_writer *w, struct rt_bytes text) {
-    rt_write_varint(w, text.size);
-    rt_write_bytes(w, text);
-}
-
-static inline struct rt_bytes mqtt_text_read(struct rt_reader *r) {
-    return rt_read_bytes(r, rt_read_varint(r));
-}
-
 #endif

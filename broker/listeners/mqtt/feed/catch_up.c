@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/feed/state.h"
+#include "broker/service/rpc/remote_wire.h"
 
 enum { CALL_BYTES = BROKER_REMOTE_BYTES_MAX / 2, QUIET_FAILURES = 16 };
 
@@ -50,15 +51,15 @@ static void call_send(struct rt_timer *timer) {
 // topics yet.
 static void call_encode(struct mqtt_catch_up *self) {
     struct rt_writer w = rt_writer_into(&self->bytes);
-    mqtt_text_write(&w, self->space);
-    mqtt_text_write(&w, RT_BYTES(NULL, 0));
+    broker_sized_write(&w, self->space);
+    broker_sized_write(&w, RT_BYTES(NULL, 0));
     rt_write_signed_varint(&w, -1);
     rt_write_u8(&w, false);
     rt_write_be32(&w, self->digest);
     const struct mqtt_tap *tap = self->feed ? self->feed->by_source : NULL;
     for (; tap && w.written < CALL_BYTES; tap = tap->sourced.next) {
         if (tap->is_dormant || tap->topic->is_read) continue;
-        mqtt_text_write(&w, tap->topic->partitions.name.full);
+        broker_sized_write(&w, tap->topic->partitions.name.full);
         rt_write_signed_varint(&w, tap->partition);
     }
 }
@@ -177,7 +178,7 @@ void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct
     if (!feed->watch.rules || mqtt_rules_digest(feed->watch.rules) != rt_read_be32(r))
         return refuse(request, "The shard has other rules");
     while (rt_reader_left(r)) {
-        const struct rt_bytes name = mqtt_text_read(r);
+        const struct rt_bytes name = broker_sized_read(r);
         int32_t partition = mqtt_partition_read(r);
         if (!rt_reader_failed(r)) mqtt_feed_remind(feed, name, partition, true);
     }

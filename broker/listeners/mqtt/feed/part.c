@@ -2,6 +2,7 @@
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/listeners/mqtt/rules/document.h"
+#include "broker/service/rpc/remote_wire.h"
 
 static struct mqtt_feeds *feeds_of(const struct mqtt_shard *shard) {
     return shard->parts[MQTT_PART_FEED];
@@ -10,7 +11,7 @@ static struct mqtt_feeds *feeds_of(const struct mqtt_shard *shard) {
 // RECORDS
 
 static rt_err topic_apply(struct mqtt_feeds *feeds, uint64_t number, struct rt_reader *r) {
-    const struct rt_bytes space = mqtt_text_read(r), name = mqtt_text_read(r);
+    const struct rt_bytes space = broker_sized_read(r), name = broker_sized_read(r);
     if (!rt_reader_done(r) || !number || !broker_namespace_is_valid(space)) return RT_ECORRUPT;
     struct mqtt_feed_topic *topic =
         mqtt_feed_topic_ensure(mqtt_feed_ensure(feeds->shard, space), name);
@@ -68,7 +69,7 @@ static void feeds_serve(void *state, struct broker_remote_request *request) {
                                                   "The reminder is not understood"};
     struct mqtt_feeds *feeds = state;
     struct rt_reader r = rt_reader_over(request->bytes);
-    const struct rt_bytes space = mqtt_text_read(&r), name = mqtt_text_read(&r);
+    const struct rt_bytes space = broker_sized_read(&r), name = broker_sized_read(&r);
     int32_t partition = mqtt_partition_read(&r);
     bool is_leaving = rt_read_u8(&r);
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(space))

@@ -1,5 +1,6 @@
 // Writes the feed's records. part.c applies them.
 #include "broker/listeners/mqtt/feed/state.h"
+#include "broker/service/rpc/remote_wire.h"
 
 // The index is stored plus one, so that the usual value UINT32_MAX takes one byte.
 static void position_write(struct rt_writer *w, struct mqtt_position position) {
@@ -22,8 +23,8 @@ int32_t mqtt_partition_read(struct rt_reader *r) {
 
 static void topic_write(struct rt_writer *w, const struct mqtt_feed_topic *topic, uint64_t number) {
     rt_write_varint(w, number);
-    mqtt_text_write(w, topic->feed->space);
-    mqtt_text_write(w, topic->partitions.name.full);
+    broker_sized_write(w, topic->feed->space);
+    broker_sized_write(w, topic->partitions.name.full);
     mqtt_record_end(topic->feed->shard);
 }
 

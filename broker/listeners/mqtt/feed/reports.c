@@ -2,6 +2,7 @@
 // and one second after the position has moved. If the next shard has not reported, the tap reminds
 // it. So each shard comes to follow every partition that any shard follows.
 #include "broker/listeners/mqtt/feed/state.h"
+#include "broker/service/rpc/remote_wire.h"
 
 enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 8 };
 
@@ -47,8 +48,8 @@ static void next_shard_remind(struct mqtt_tap *tap) {
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
     if (tap->report.reminder.route) return;
-    mqtt_text_write(&w, tap->feed->space);
-    mqtt_text_write(&w, tap->topic->partitions.name.full);
+    broker_sized_write(&w, tap->feed->space);
+    broker_sized_write(&w, tap->topic->partitions.name.full);
     rt_write_signed_varint(&w, tap->partition);
     rt_write_u8(&w, tap->topic->is_leaving);
     tap->report.reminder =

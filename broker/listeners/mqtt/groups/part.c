@@ -1,5 +1,6 @@
 // Shared groups as a feature of their shard.
 #include "broker/listeners/mqtt/groups/state.h"
+#include "broker/service/rpc/remote_wire.h"
 
 static void *groups_open(struct mqtt_shard *shard) {
     struct mqtt_groups *groups = RT_NEW(struct mqtt_groups);
@@ -10,7 +11,7 @@ static void *groups_open(struct mqtt_shard *shard) {
 
 static rt_err groups_apply(void *state, uint8_t type, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
-    const struct rt_bytes space = mqtt_text_read(&r);
+    const struct rt_bytes space = broker_sized_read(&r);
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(space)) return RT_ECORRUPT;
     if (type != MQTT_GROUPS_ENROLLED) return mqtt_registry_apply(state, space, type, &r);
     mqtt_roster_ensure(state, space)->is_enrolled = true;
@@ -31,8 +32,8 @@ static bool groups_write_images(void *state, bool is_first_step) {
     (void)is_first_step;  // there is only one
     for (const struct mqtt_roster *roster = groups->rosters; roster; roster = roster->hh.next) {
         if (!roster->is_enrolled) continue;
-        mqtt_text_write(mqtt_image_begin(groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_ENROLLED),
-                        rt_buf_bytes(&roster->space));
+        broker_sized_write(mqtt_image_begin(groups->shard, MQTT_PART_GROUPS, MQTT_GROUPS_ENROLLED),
+                           rt_buf_bytes(&roster->space));
         mqtt_record_end(groups->shard);
     }
     mqtt_registries_write_images(groups);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/mqtt/groups/state.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 
 enum { VERSION_SIZE = 24 };  // bytes; versions of one shard's lists rise in the order of memcmp
@@ -107,7 +108,7 @@ static bool list_head_read(const struct mqtt_shard *shard, struct rt_reader *r,
     struct rt_reader items = *r;
     for (head->count = 0; rt_reader_left(&items); head->count++) {
         (void)rt_read_varint(&items);
-        struct rt_bytes text = mqtt_text_read(&items), name, filter;
+        struct rt_bytes text = broker_sized_read(&items), name, filter;
         if (!text.size || text.size > MQTT_GROUP_FILTER_MAX || !proto_mqtt_filter_is_valid(text) ||
             !proto_mqtt_filter_split(text, &name, &filter) || !name.size)
             return false;
@@ -117,7 +118,7 @@ static bool list_head_read(const struct mqtt_shard *shard, struct rt_reader *r,
 
 static void list_head_write(const struct mqtt_registry *self, struct rt_writer *w, uint64_t shard,
                             const uint8_t *version) {
-    mqtt_text_write(w, rt_buf_bytes(&self->space));
+    broker_sized_write(w, rt_buf_bytes(&self->space));
     rt_write_varint(w, shard);
     rt_write_bytes(w, RT_BYTES(version, VERSION_SIZE));
 }
@@ -140,14 +141,14 @@ rt_err mqtt_registry_apply(struct mqtt_groups *groups, struct rt_bytes space, ui
     list->entries = (struct entry **)rt_alloc_zero(head.count + 1, sizeof(*list->entries));
     while (list->count < head.count) {
         uint64_t number = rt_read_varint(r);
-        list->entries[list->count++] = entry_hold(self, mqtt_text_read(r), number);
+        list->entries[list->count++] = entry_hold(self, broker_sized_read(r), number);
     }
     return RT_OK;
 }
 
 static void numbers_write(const struct mqtt_registry *self, struct rt_writer *w,
                           uint64_t ready_limit) {
-    mqtt_text_write(w, rt_buf_bytes(&self->space));
+    broker_sized_write(w, rt_buf_bytes(&self->space));
     rt_write_varint(w, self->next_number);
     rt_write_varint(w, ready_limit);
     mqtt_record_end(self->groups->shard);
@@ -159,7 +160,7 @@ static void list_image_add(const struct mqtt_registry *self, uint32_t index) {
     list_head_write(self, w, index, list->version);
     for (size_t i = 0; i < list->count; i++) {
         rt_write_varint(w, list->entries[i]->number);
-        mqtt_text_write(w, RT_BYTES(list->entries[i]->filter, list->entries[i]->size));
+        broker_sized_write(w, RT_BYTES(list->entries[i]->filter, list->entries[i]->size));
     }
     mqtt_record_end(self->groups->shard);
 }
@@ -272,13 +273,13 @@ static void list_replace(struct mqtt_registry *self, const struct list_head *hea
     list->highest = 0;
     for (size_t i = 0; i < head->count; i++) {
         bool is_new = rt_read_varint(r);
-        const struct rt_bytes filter = mqtt_text_read(r);
+        const struct rt_bytes filter = broker_sized_read(r);
         uint64_t number = number_choose(self, &tally, filter, is_new);
         rt_write_be64(&answer, number);
         if (!number) continue;
         if (number > list->highest) list->highest = number;
         rt_write_varint(w, number);
-        mqtt_text_write(w, filter);
+        broker_sized_write(w, filter);
     }
     mqtt_record_end(shard);
 }
@@ -289,7 +290,7 @@ void mqtt_registries_serve(struct mqtt_groups *groups, struct broker_remote_requ
                                        late = {BROKER_REASON_NOT_READY,
                                                "The shard has sent a newer list of groups"};
     struct rt_reader r = rt_reader_over(request->bytes);
-    const struct rt_bytes space = mqtt_text_read(&r);
+    const struct rt_bytes space = broker_sized_read(&r);
     struct list_head head;
     if (!list_head_read(groups->shard, &r, &head) || !broker_namespace_is_valid(space) ||
         mqtt_registry_placement(space) % groups->shard->count != groups->shard->index)

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/groups/state.h"
+#include "broker/service/rpc/remote_wire.h"
 
 // WAITS
 
@@ -90,7 +91,7 @@ static void list_encode(struct mqtt_roster *roster) {
     const struct mqtt_shard *shard = roster->groups->shard;
     struct rt_writer w = rt_writer_into(&roster->list);
     size_t count = 0;
-    mqtt_text_write(&w, rt_buf_bytes(&roster->space));
+    broker_sized_write(&w, rt_buf_bytes(&roster->space));
     rt_write_varint(&w, shard->index);
     rt_write_be64(&w, shard->created_ms);
     rt_write_be64(&w, shard->epoch);
@@ -102,7 +103,7 @@ static void list_encode(struct mqtt_roster *roster) {
             group->place = is_new && rt_list_is_empty(&group->waits) ? 0 : ++count;
             if (!group->place) continue;
             rt_write_varint(&w, is_new);
-            mqtt_text_write(&w, mqtt_group_filter(group));
+            broker_sized_write(&w, mqtt_group_filter(group));
         }
     }
 }
@@ -112,8 +113,8 @@ static void list_send(struct rt_timer *timer) {
     struct mqtt_roster *roster = rt_container_of(timer, struct mqtt_roster, timer);
     struct mqtt_shard *shard = roster->groups->shard;
     if (!roster->is_enrolled) {
-        mqtt_text_write(mqtt_record_begin(shard, MQTT_PART_GROUPS, MQTT_GROUPS_ENROLLED),
-                        rt_buf_bytes(&roster->space));
+        broker_sized_write(mqtt_record_begin(shard, MQTT_PART_GROUPS, MQTT_GROUPS_ENROLLED),
+                           rt_buf_bytes(&roster->space));
         mqtt_record_end(shard);
     }
     roster->is_sending = true;

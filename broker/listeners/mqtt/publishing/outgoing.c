@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/publishing/state.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "runtime/digest/siphash.h"
 
 enum { OVERFULL_FACTOR = 8, STALLED_FACTOR = 4 };
@@ -65,7 +66,7 @@ void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoin
                         struct rt_bytes topic, int32_t partition) {
     rt_write_varint(w, outgoing->intent->number);
     rt_write_varint(w, outgoing->sequence);
-    mqtt_text_write(w, topic);
+    broker_sized_write(w, topic);
     rt_write_signed_varint(w, partition);
 }
 

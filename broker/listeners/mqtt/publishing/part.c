@@ -1,11 +1,12 @@
 // Publishing as a feature of its shard: records, images, and the intents that a replay has found.
 #include "broker/listeners/mqtt/publishing/state.h"
+#include "broker/service/rpc/remote_wire.h"
 
 // RECORDS
 
 static rt_err intent_apply(struct mqtt_publishing *self, uint64_t number, struct rt_reader *r) {
     uint16_t packet_id = rt_read_be16(r);
-    const struct rt_bytes space = mqtt_text_read(r), encoded = rt_read_rest(r);
+    const struct rt_bytes space = broker_sized_read(r), encoded = rt_read_rest(r);
     struct mqtt_message message;
     if (!mqtt_message_decode(encoded, &message) ||
         !(self->shard->is_serving || broker_namespace_is_valid(space)))
@@ -22,7 +23,7 @@ static rt_err intent_apply(struct mqtt_publishing *self, uint64_t number, struct
 static rt_err binding_apply(struct mqtt_publishing *self, struct mqtt_intent *intent,
                             struct rt_reader *r) {
     uint64_t sequence = rt_read_varint(r);
-    const struct rt_bytes topic = mqtt_text_read(r);
+    const struct rt_bytes topic = broker_sized_read(r);
     int64_t partition = rt_read_signed_varint(r);
     if (!rt_reader_done(r) || partition < -1 || partition > INT32_MAX) return RT_ECORRUPT;
     intent->outgoing->sequence = sequence;
@@ -60,7 +61,7 @@ static void intent_images_add(struct mqtt_shard *shard, const struct mqtt_intent
     struct rt_writer *w = mqtt_image_begin(shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_INTENT);
     rt_write_varint(w, intent->number);
     rt_write_be16(w, intent->packet_id);
-    mqtt_text_write(w, rt_buf_bytes(&outgoing->publisher->space));
+    broker_sized_write(w, rt_buf_bytes(&outgoing->publisher->space));
     rt_write_bytes(w, RT_BYTES(outgoing->message, outgoing->size));
     mqtt_record_end(shard);
     if (!intent->topic.size) return;

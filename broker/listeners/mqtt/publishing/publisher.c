@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/publishing/state.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "runtime/digest/siphash.h"
 
 enum {
@@ -189,7 +190,7 @@ static struct mqtt_outgoing *intent_add(struct mqtt_publisher *publisher,
         mqtt_record_begin(publisher->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_INTENT);
     rt_write_varint(w, number);
     rt_write_be16(w, packet_id);
-    mqtt_text_write(w, rt_buf_bytes(&publisher->space));
+    broker_sized_write(w, rt_buf_bytes(&publisher->space));
     mqtt_message_write(w, message);
     mqtt_record_end(publisher->shard);
     return mqtt_intent_find(publisher->publishing, number)->outgoing;
