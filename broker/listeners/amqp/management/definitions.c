@@ -4,6 +4,7 @@
 
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/management/users.h"
+#include "runtime/text/comma_list.h"
 
 enum { OBJECTS_MAX = 250000, VHOSTS_MAX = 10000 };
 
@@ -137,13 +138,9 @@ static bool is_reserved(struct rt_bytes name) {
 }
 
 static bool is_built_in(struct rt_bytes name) {
-    static const char *const names[] = {
-        "",          "amq.direct",        "amq.fanout", "amq.topic", "amq.headers",
-        "amq.match", "amq.rabbitmq.trace"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (rt_bytes_equal(name, rt_bytes_of(names[i]))) return true;
-    }
-    return false;
+    return !name.size ||
+           rt_comma_list_has(
+               "amq.direct,amq.fanout,amq.topic,amq.headers,amq.match,amq.rabbitmq.trace", name);
 }
 
 static void exchange_read(struct amqp_definitions *file, struct amqp_definition *item,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/kafka/groups/classic/record.h"
+#include "runtime/text/comma_list.h"
 
 // Later versions of subscriptions and assignments only append fields.
 enum { CONSUMER_PROTOCOL_VERSION_MAX = 3 };
@@ -117,11 +118,7 @@ bool kafka_assignment_encode(const struct kafka_roster_member *member, struct rt
 // Whether this is a built-in assignor. Its assignment may still have user data: librdkafka copies
 // it from the member's subscription.
 static bool is_usual_assignor(struct rt_bytes name) {
-    static const char *const names[] = {"range", "roundrobin", "sticky", "cooperative-sticky"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (rt_bytes_equal(name, rt_bytes_of(names[i]))) return true;
-    }
-    return false;
+    return rt_comma_list_has("range,roundrobin,sticky,cooperative-sticky", name);
 }
 
 struct convert {

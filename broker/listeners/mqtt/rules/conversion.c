@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/rules/value.h"
+#include "proto/decimal.h"
 #include "proto/mqtt/names.h"
 #include "proto/mqtt/properties.h"
 #include "runtime/text/base64.h"
@@ -202,14 +203,11 @@ static struct rt_bytes name_by_rules(const struct mqtt_document *document, struc
 }
 
 static bool long_parse(struct rt_bytes text, uint64_t max, uint64_t *number) {
-    uint64_t value = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return false;
-        value = value * 10 + (uint64_t)(text.data[i] - '0');
-        if (value > max) return false;
-    }
-    *number = value;
-    return text.size > 0;
+    int64_t value;
+    if (!proto_decimal_read(text, &value) || text.data[0] == '-' || (uint64_t)value > max)
+        return false;
+    *number = (uint64_t)value;
+    return true;
 }
 
 static bool number_parse(struct rt_bytes text, uint32_t max, uint32_t *number) {

@@ -9,6 +9,7 @@
 #include "broker/listeners/registry/formats/uri.h"
 #include "proto/decimal.h"
 #include "runtime/json/sorted.h"
+#include "runtime/text/comma_list.h"
 #include "runtime/text/hex.h"
 
 enum { DEPTH_MAX = 100, CHAIN_MAX = 32, URI_BYTES_MAX = 2048, IDS_BYTES_MAX = 4 << 20 };
@@ -226,9 +227,9 @@ static json_t *root_find(struct loader *self, struct rt_bytes name, const json_t
 
 // Returns the name of a meta-schema without its scheme; empty if the URI is that of none.
 static struct rt_bytes meta_schema_name(struct rt_bytes uri) {
-    static const char *const vocabularies[] = {
-        "applicator",       "content",   "core",        "format",    "format-annotation",
-        "format-assertion", "meta-data", "unevaluated", "validation"};
+    static const char vocabularies[] =
+        "applicator,content,core,format,format-annotation,"
+        "format-assertion,meta-data,unevaluated,validation";
     const struct rt_bytes none = RT_BYTES_LITERAL("");
     if (!rt_bytes_strip(&uri, "https://") && !rt_bytes_strip(&uri, "http://")) return none;
     struct rt_bytes rest = uri;
@@ -239,10 +240,7 @@ static struct rt_bytes meta_schema_name(struct rt_bytes uri) {
         return none;
     if (rt_bytes_equal(rest, RT_BYTES_LITERAL("schema"))) return uri;
     if (!is_dated || !rt_bytes_strip(&rest, "meta/")) return none;
-    for (size_t i = 0; i < sizeof(vocabularies) / sizeof(vocabularies[0]); i++) {
-        if (rt_bytes_equal(rest, rt_bytes_of(vocabularies[i]))) return uri;
-    }
-    return none;
+    return rt_comma_list_has(vocabularies, rest) ? uri : none;
 }
 
 // A meta-schema is known only by its name. Its target is a $ref that has no target itself, and

@@ -5,6 +5,7 @@
 #include "broker/listeners/rocketmq/groups/settings.h"
 #include "broker/listeners/rocketmq/read/reading.h"
 #include "broker/listeners/rocketmq/write/delays.h"
+#include "runtime/text/comma_list.h"
 #include "runtime/text/decimal.h"
 
 // COPIES
@@ -18,12 +19,7 @@ static void property_keep(struct rt_buf *copy, struct rt_bytes properties, const
 }
 
 static bool is_rewritten(struct rt_bytes name) {
-    static const char *const names[] = {"DELAY", "RETRY_TOPIC", "ORIGIN_MESSAGE_ID",
-                                        "TAGS",  "UNIQ_KEY",    "CLUSTER"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (rt_bytes_equal(name, rt_bytes_of(names[i]))) return true;
-    }
-    return false;
+    return rt_comma_list_has("DELAY,RETRY_TOPIC,ORIGIN_MESSAGE_ID,TAGS,UNIQ_KEY,CLUSTER", name);
 }
 
 // What a consumer needs comes first, since other properties may not fit any more.
