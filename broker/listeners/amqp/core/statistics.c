@@ -20,18 +20,12 @@ const struct broker_statistic amqp_statistics[AMQP_STATISTICS] = {
     COUNTER(HEARTBEAT_TIMEOUTS, "heartbeat_timeouts",
             "Connections that were closed because the client was silent."),
 
-    // VHOSTS AND THEIR RECORDS
-
     // LINKS
     GAUGE(LINKS, "links", "Queues that this broker's clients use, counted once for each loop."),
     COUNTER(LINK_BREAKS, "link_breaks",
             "Links that had to find their queue again, after a move or a failure."),
 
-    // BACKLOGS
-
     // QUEUES
     COUNTER(DEAD_LETTER_FAILURES, "dead_letter_failures",
             "Failed attempts to store a dead letter in its target."),
-
-    // MANAGEMENT
 };

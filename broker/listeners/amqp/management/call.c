@@ -124,7 +124,7 @@ static bool is_over_limits(const struct amqp_call *call) {
 static void guards_check(struct amqp_call *call) {
     static const char *const guards[] = {"if-empty", "if-unused", "dry-run", NULL};
     struct amqp_members query = {.object = call->arguments, .arena = &call->arena};
-    for (const char *const *name = guards; *name; name++) amqp_members_flag(&query, *name, false);
+    for (const char *const *name = guards; *name; name++) amqp_members_flag(&query, *name);
     if (query.fault) amqp_call_refuse(call, 400, "%s", query.fault);
 }
 

@@ -162,8 +162,7 @@ static const char *queue_type_of(struct amqp_definitions *file, const json_t *ob
     for (const char *const *type = types; *type; type++) {
         if (strstr((const char *)amqp_member_bytes(object, "type").data, *type)) return *type;
     }
-    if (!amqp_members_flag(&members, "durable", false) ||
-        amqp_members_flag(&members, "auto_delete", false))
+    if (!amqp_members_flag(&members, "durable") || amqp_members_flag(&members, "auto_delete"))
         return NULL;
     return json_string_value(json_object_get(
         file->declared, default_key(file, namespace_index(file, &members, "vhost"))));

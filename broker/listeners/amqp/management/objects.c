@@ -109,17 +109,17 @@ static void policy_read(struct amqp_members *members, struct amqp_change_request
 
 static void declaration_read(struct amqp_members *members, struct amqp_change_request *request) {
     request->name = amqp_members_short(members, "name", NULL);
-    request->is_durable = amqp_members_flag(members, "durable", false);
-    request->is_auto_delete = amqp_members_flag(members, "auto_delete", false);
+    request->is_durable = amqp_members_flag(members, "durable");
+    request->is_auto_delete = amqp_members_flag(members, "auto_delete");
     request->arguments = amqp_members_table(members, "arguments");
     if (request->action == AMQP_DECLARE_EXCHANGE) {
         request->type = amqp_members_short(members, "type", "direct");
-        request->is_internal = amqp_members_flag(members, "internal", false);
+        request->is_internal = amqp_members_flag(members, "internal");
         return;
     }
     assert(request->action == AMQP_DECLARE_QUEUE);
     if (!request->name.size) amqp_members_fail(members, "name", "is empty");
-    if (amqp_members_flag(members, "exclusive", false))
+    if (amqp_members_flag(members, "exclusive"))
         amqp_members_fail(members, "exclusive", "needs an AMQP connection");
 }
 
@@ -156,7 +156,7 @@ static void vhost_read(struct amqp_members *members, struct amqp_change_request 
     json_t *description = metadata_get(members->object, "description");
     json_t *tags = metadata_get(members->object, "tags");
     queue_type_read(members, request);
-    if (amqp_members_flag(members, "tracing", false))
+    if (amqp_members_flag(members, "tracing"))
         amqp_members_fail(members, "tracing", "is not supported");
     if (description && !json_is_string(description))
         amqp_members_fail(members, "description", "must be a string");

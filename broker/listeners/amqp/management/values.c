@@ -82,9 +82,9 @@ struct rt_bytes amqp_members_short(struct amqp_members *members, const char *nam
     return RT_BYTES_LITERAL("");
 }
 
-bool amqp_members_flag(struct amqp_members *members, const char *name, bool fallback) {
+bool amqp_members_flag(struct amqp_members *members, const char *name) {
     const json_t *value = member_get(members, name);
-    if (!value) return fallback;
+    if (!value) return false;
     if (json_is_true(value) || amqp_member_is(members->object, name, "true")) return true;
     if (!json_is_false(value) && !amqp_member_is(members->object, name, "false"))
         amqp_members_fail(members, name, "must be true or false");

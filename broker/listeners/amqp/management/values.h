@@ -29,7 +29,7 @@ struct rt_bytes amqp_members_text(struct amqp_members *members, const char *name
 // Like amqp_members_text, for a string of at most 255 bytes.
 struct rt_bytes amqp_members_short(struct amqp_members *members, const char *name,
                                    const char *fallback);
-bool amqp_members_flag(struct amqp_members *members, const char *name, bool fallback);
+bool amqp_members_flag(struct amqp_members *members, const char *name);
 // An absent member is 0.
 int64_t amqp_members_integer(struct amqp_members *members, const char *name, int64_t least,
                              int64_t most);

@@ -17,8 +17,6 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
     COUNTER(DROPPED_SLOW, "dropped_slow",
             "Messages of QoS 0 that were dropped because a device read too slowly."),
 
-    // LINKS
-
     // LOGS AND RETAINED MESSAGES
     GAUGE(SHARDS, "shards", "Shards that this broker serves."),
     GAUGE(LOG_BYTES, "log_bytes", "Size of the logs of these shards."),

@@ -130,7 +130,6 @@ struct mqtt_subscription *mqtt_subscription_add(struct mqtt_sessions *sessions,
     subscription->is_of_sys = mqtt_filter_is_of_sys(filter);
     mqtt_subscription_put_first(subscription);
     session->subscription_count++;
-    if (subscription->group) session->shared_count++;
     session->filter_bytes += subscription->filter_size;
     session->space->counts.subscriptions++;
     session->space->memory_bytes += rt_resident_size(sizeof(*subscription));
@@ -144,7 +143,6 @@ void mqtt_subscription_remove(struct mqtt_sessions *sessions,
     *subscription->link = subscription->next;
     if (subscription->next) subscription->next->link = subscription->link;
     session->subscription_count--;
-    if (subscription->group) session->shared_count--;
     session->filter_bytes -= subscription->filter_size;
     session->space->counts.subscriptions--;
     session->space->memory_bytes -= rt_resident_size(sizeof(*subscription));

@@ -111,7 +111,6 @@ struct mqtt_session {
     uint32_t hash, expiry_s;
     uint32_t subscription_count, filter_bytes;
     struct mqtt_doubtful_ids doubtful;
-    uint16_t shared_count;  // of its subscriptions
     bool is_connected : 1;
     // What CONNACK has told the latest connection. After a recovery a PUBLISH sets it, too.
     bool was_present : 1;
