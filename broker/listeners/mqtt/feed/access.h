@@ -24,10 +24,4 @@ static inline uint64_t mqtt_shard_wall_ms(const struct mqtt_shard *shard) {
     return rt_machine_wall_ns(rt_loop_machine(shard->loop)) / RT_NS_PER_MS;
 }
 
-// The pause before the next attempt, which doubles from 20 ms to 640 ms.
-static inline uint64_t mqtt_retry_ns(unsigned failures) {
-    const unsigned doublings_max = 5;
-    return 20 * RT_NS_PER_MS << (failures < doublings_max ? failures : doublings_max);
-}
-
 #endif

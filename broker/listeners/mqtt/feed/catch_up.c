@@ -6,8 +6,9 @@
 
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/service/rpc/remote_wire.h"
+#include "runtime/backoff.h"
 
-enum { CALL_BYTES = BROKER_REMOTE_BYTES_MAX / 2, QUIET_FAILURES = 16 };
+enum { CALL_BYTES = BROKER_REMOTE_BYTES_MAX / 2, QUIET_FAILURES = 32 };
 
 // THE CALLER
 
@@ -34,7 +35,7 @@ static void on_answered(struct broker_remote_call *remote, const struct broker_r
                     "namespace=%.*s shard=%u why=%s",
                     (int)self->space.size, (const char *)self->space.data, shard_of(call),
                     refusal->why);
-    if (refusal) return rt_timer_after(&call->pause, mqtt_retry_ns(call->failures++));
+    if (refusal) return rt_timer_backoff(&call->pause, RT_RETRY_FAST, ++call->failures);
     if (--self->unanswered) return;
     mqtt_catch_up_abandon(self);
     self->done(self);
@@ -153,7 +154,7 @@ static void on_barrier(struct mqtt_feed_wait *wait) {
         struct mqtt_tap *tap = NULL;
         HASH_FIND(sourced, self->feed->by_source, &last->source, sizeof(last->source), tap);
         if (!has_passed(tap, last->end))
-            return rt_timer_after(&self->pause, mqtt_retry_ns(self->pause_count++));
+            return rt_timer_backoff(&self->pause, RT_RETRY_FAST, ++self->pause_count);
     }
     request_confirm(self->feed->shard, self->request);
     answering_free(self);

@@ -3,8 +3,9 @@
 // it. So each shard comes to follow every partition that any shard follows.
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/service/rpc/remote_wire.h"
+#include "runtime/backoff.h"
 
-enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 8 };
+enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 12 };
 
 static void report_soon(struct mqtt_tap *tap) {
     if (!rt_timer_is_armed(&tap->report.timer))
@@ -14,8 +15,7 @@ static void report_soon(struct mqtt_tap *tap) {
 void mqtt_tap_schedule_report(struct mqtt_tap *tap) {
     tap->is_dormant = false;
     if (tap->report.failures && rt_timer_is_armed(&tap->report.timer)) return;
-    rt_timer_after(&tap->report.timer,
-                   tap->report.failures ? mqtt_retry_ns(tap->report.failures - 1) : 0);
+    rt_timer_backoff(&tap->report.timer, RT_RETRY_FAST, tap->report.failures);
 }
 
 void mqtt_tap_mark_moved(struct mqtt_tap *tap) {
@@ -127,7 +127,7 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
     struct broker_hold_answer answer;
     report->is_busy = false;
     if (refusal || !broker_hold_answer_decode(bytes, &answer)) {
-        rt_timer_after(&report->timer, mqtt_retry_ns(report->failures++));
+        rt_timer_backoff(&report->timer, RT_RETRY_FAST, ++report->failures);
         return mqtt_tap_record_failure(tap, refusal ? refusal->why : "The answer is not understood",
                                        report->failures);
     }

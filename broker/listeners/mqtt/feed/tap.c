@@ -1,6 +1,7 @@
 // A tap offers its shard the messages of one partition.
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
+#include "runtime/backoff.h"
 #include "runtime/digest/siphash.h"
 
 enum {
@@ -194,7 +195,7 @@ static void reading_stop(struct mqtt_tap *tap) {
 // Pauses reading and sends a report, which finds out whether the partition still exists, and tells
 // a new owner the position.
 static void reading_fail(struct mqtt_tap *tap, const char *why) {
-    rt_timer_after(&tap->pause, mqtt_retry_ns(tap->failures++));
+    rt_timer_backoff(&tap->pause, RT_RETRY_FAST, ++tap->failures);
     mqtt_tap_record_failure(tap, why, tap->failures);
     if (!tap->is_dormant) mqtt_tap_schedule_report(tap);
     lag_update(tap, false);
@@ -285,7 +286,7 @@ static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
     lag_update(tap, page->is_at_end);
     if (tap->goal.is_set && page->is_at_end && page->serial >= tap->goal.serial) goal_reach(tap);
     mqtt_page_release(&tap->reader);
-    if (is_throttled) rt_timer_after(&tap->pause, mqtt_retry_ns(0));
+    if (is_throttled) rt_timer_retry(&tap->pause, RT_RETRY_FAST);
 }
 
 // After a failure the fetch does not wait, so that its success is known at once.

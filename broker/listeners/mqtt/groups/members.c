@@ -79,7 +79,7 @@ static void consumer_replace(struct inlet *inlet) {
     struct mqtt_member *member = inlet->member;
     if (!member) return;
     if (!rt_timer_is_armed(&member->retry))
-        rt_timer_after(&member->retry, mqtt_retry_ns(member->failures++));
+        rt_timer_backoff(&member->retry, RT_RETRY_FAST, ++member->failures);
     consumer_retire(inlet);
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/listeners/mqtt/groups/state.h"
 #include "broker/service/rpc/remote_wire.h"
+#include "runtime/backoff.h"
 
 // WAITS
 
@@ -59,7 +60,7 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
                         struct rt_bytes answer) {
     struct mqtt_roster *roster = rt_container_of(call, struct mqtt_roster, call);
     roster->is_sending = false;
-    if (refusal) return rt_timer_after(&roster->timer, mqtt_retry_ns(roster->failures++));
+    if (refusal) return rt_timer_backoff(&roster->timer, RT_RETRY_FAST, ++roster->failures);
     roster->failures = 0;
     for (struct mqtt_group *group = roster->by_filter; group; group = group->hh.next) {
         if (!group->place) continue;

@@ -3,12 +3,13 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/publishing/state.h"
+#include "runtime/backoff.h"
 
 enum {
     // Limits the messages in flight: each takes kilobytes on its way to the bookies, and long turns
     // would starve the feed.
     SENT_MAX = 512,
-    QUIET_FAILURES = 8  // a topic that moves fails a few attempts
+    QUIET_FAILURES = 12  // a topic that moves fails a few attempts
 };
 
 void mqtt_line_step_later(struct mqtt_line *line) {
@@ -116,7 +117,7 @@ static void writer_close(struct mqtt_line *line) {
 static void failure_handle(struct mqtt_line *line) {
     enum broker_handle_status status = line->failure;
     writer_close(line);
-    rt_timer_after(&line->pause, mqtt_retry_ns(line->failures++));
+    rt_timer_backoff(&line->pause, RT_RETRY_FAST, ++line->failures);
     if (status != BROKER_HANDLE_NOT_FOUND && !refusal_code(status)) return;
     list_prepend(&line->waiting, &line->numbered);
     if (refusal_code(status)) return mqtt_outgoings_finish(&line->waiting, refusal_code(status));
