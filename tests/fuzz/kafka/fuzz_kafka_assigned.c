@@ -45,8 +45,8 @@ static void check_converted(const struct broker_record *records, size_t count) {
 // The first byte is the size of a subscription, which an assignment follows.
 static void check_conversion(struct rt_bytes bytes) {
     struct rt_reader reader = rt_reader_over(bytes);
-    const struct kafka_classic_protocol protocol = {rt_bytes_of("range"),
-                                                    rt_read_bytes(&reader, rt_read_u8(&reader))};
+    struct kafka_member_protocol protocol = {rt_bytes_of("range"),
+                                             rt_read_bytes(&reader, rt_read_u8(&reader))};
     const struct kafka_classic_profile profile = {rt_bytes_of("a"), .protocols = &protocol,
                                                   .protocol_count = 1};
     struct kafka_classic classic = {.generation = 1};

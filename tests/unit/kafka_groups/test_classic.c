@@ -97,12 +97,12 @@ static void coordinator_replace(void) {
 }
 
 static int join_once(struct client *client) {
-    struct kafka_classic_protocol protocols[4];
+    struct kafka_member_protocol protocols[4];
     char id[TEXT_SIZE];
     snprintf(id, sizeof(id), "id%u", ++ids);
     for (size_t i = 0; client->protocols[i]; i++)
-        protocols[i] = (struct kafka_classic_protocol){RT_BYTES(client->protocols + i, 1),
-                                                       rt_bytes_of(client->metadata)};
+        protocols[i] = (struct kafka_member_protocol){RT_BYTES(client->protocols + i, 1),
+                                                      rt_bytes_of(client->metadata)};
     const struct kafka_classic_join request = {
         .profile = {.id = rt_bytes_of(client->id),
                     .instance_id = rt_bytes_of(client->instance),

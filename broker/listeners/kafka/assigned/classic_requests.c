@@ -2,6 +2,7 @@
 
 #include "broker/listeners/kafka/assigned/conversion.h"
 #include "broker/listeners/kafka/assigned/group_state.h"
+#include "broker/listeners/kafka/groups/classic/kind.h"
 
 static struct kafka_roster *roster_of(const struct kafka_group_call *call) {
     return &((struct kafka_group_state *)call->group->state)->roster;
@@ -96,11 +97,7 @@ static void join_group_serve(struct kafka_group_call *call) {
     if (!rt_bytes_equal(body->protocol_type, RT_BYTES_LITERAL("consumer")) || !self->subscription ||
         (!body->member_id.size && !shares_protocol(roster_of(call), body)))
         return kafka_group_call_fail(call, PROTO_KAFKA_INCONSISTENT_GROUP_PROTOCOL);
-    struct kafka_member_protocol *protocols =
-        rt_arena_zero(arena, body->protocols_count, sizeof(*protocols));
-    for (size_t i = 0; i < body->protocols_count; i++)
-        protocols[i] =
-            (struct kafka_member_protocol){body->protocols[i].name, body->protocols[i].metadata};
+    const struct kafka_classic_profile profile = kafka_classic_profile_of(call);
     self->beat.prepare = join_prepare;
     self->beat.answer = join_answer;
     self->beat.beat = (struct kafka_beat){
@@ -108,13 +105,12 @@ static void join_group_serve(struct kafka_group_call *call) {
         .instance_id = body->group_instance_id.size ? body->group_instance_id : RT_BYTES(NULL, 0),
         .rack_id = self->subscription->rack_id,
         .client_id = call->request->header.client_id,
-        .rebalance_timeout_ms =
-            body->rebalance_timeout_ms < 0 ? body->session_timeout_ms : body->rebalance_timeout_ms,
+        .rebalance_timeout_ms = (int32_t)profile.rebalance_ms,
         .named = kafka_name_set_from(self->subscription->topics, self->subscription->topics_count,
                                      arena),
         .session_timeout_ms = body->session_timeout_ms,
-        .protocols = protocols,
-        .protocol_count = body->protocols_count};
+        .protocols = profile.protocols,
+        .protocol_count = profile.protocol_count};
     kafka_group_state_queue_heartbeat(call, &self->beat);
 }
 

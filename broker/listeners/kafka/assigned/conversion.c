@@ -240,10 +240,6 @@ static struct broker_record member_record_build(const struct convert *convert, i
                                                 struct kafka_partition_set all_assigned,
                                                 struct rt_arena *arena) {
     const struct kafka_classic_profile *profile = &convert->member->profile;
-    struct kafka_member_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
-    for (size_t i = 0; i < profile->protocol_count; i++)
-        protocols[i] = (struct kafka_member_protocol){profile->protocols[i].name,
-                                                      profile->protocols[i].metadata};
     struct kafka_partition_set revoking =
         kafka_partition_set_new(convert->owned.items_count, arena);
     for (size_t i = 0; i < convert->owned.items_count; i++) {
@@ -263,7 +259,7 @@ static struct broker_record member_record_build(const struct convert *convert, i
         .assigned = convert->assigned,
         .revoking = revoking,
         .session_timeout_ms = (int32_t)profile->session_ms,
-        .protocols = protocols,
+        .protocols = profile->protocols,
         .protocols_count = profile->protocol_count};
     return kafka_roster_member_record(profile->id, &state, arena);
 }
@@ -302,11 +298,7 @@ bool kafka_downgrade_is_due(const struct kafka_roster *roster) {
 static bool classic_member_add(struct kafka_classic *classic,
                                const struct kafka_roster_member *member) {
     const struct kafka_member_state *state = &member->state;
-    struct kafka_classic_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
     if (state->protocols_count > KAFKA_CLASSIC_PROTOCOLS_MAX) return false;
-    for (size_t i = 0; i < state->protocols_count; i++)
-        protocols[i] =
-            (struct kafka_classic_protocol){state->protocols[i].name, state->protocols[i].metadata};
     const struct kafka_classic_profile profile = {.id = member->id,
                                                   .instance_id = state->instance_id,
                                                   .client_id = state->client_id,
@@ -314,7 +306,7 @@ static bool classic_member_add(struct kafka_classic *classic,
                                                   .session_ms = (uint32_t)state->session_timeout_ms,
                                                   .rebalance_ms =
                                                       (uint32_t)state->rebalance_timeout_ms,
-                                                  .protocols = protocols,
+                                                  .protocols = state->protocols,
                                                   .protocol_count = state->protocols_count};
     if (!kafka_classic_accepts(classic, &profile) ||
         kafka_classic_instance(classic, profile.instance_id))

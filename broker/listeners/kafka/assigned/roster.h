@@ -10,6 +10,7 @@
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_ROSTER_H
 
 #include "broker/listeners/kafka/core/sets.h"
+#include "broker/listeners/kafka/groups/classic/members.h"
 #include "broker/service/machines/machines.h"
 #include "runtime/hash.h"
 
@@ -20,9 +21,6 @@ enum { KAFKA_MEMBER_TOPICS_MAX = 10000 };
 PROTO_KAFKA_RECORD(kafka_roster_epoch,
     (int32, number),
     (int64, digest));  // of the plan that has this epoch
-PROTO_KAFKA_RECORD(kafka_member_protocol,
-    (string, name),
-    (bytes, metadata));
 PROTO_KAFKA_RECORD(kafka_member_state,
     (int32, epoch),
     (int32, previous_epoch),

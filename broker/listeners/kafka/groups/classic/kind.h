@@ -14,6 +14,8 @@ struct kafka_classic *kafka_classic_of(const struct coord_group *group);  // NUL
 void kafka_classic_changed(struct coord_group *group);  // follows each use of the rules
 // Pauses or resumes the timeouts of a stable group while its conversion is being stored.
 void kafka_classic_pause(struct coord_group *group, bool is_paused);
+// Returns what the call's JoinGroup says about its member. The result borrows from the request.
+struct kafka_classic_profile kafka_classic_profile_of(struct kafka_group_call *call);
 // Returns a copy of the member's instance id for a response, which is null if it has none.
 struct rt_bytes kafka_classic_instance_id(const struct kafka_classic_member *member,
                                           struct rt_arena *arena);

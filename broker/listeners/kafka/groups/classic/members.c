@@ -35,7 +35,7 @@ static void support_remove(struct kafka_classic *group, struct rt_bytes name) {
     rt_free(support);
 }
 
-const struct kafka_classic_protocol *kafka_classic_protocol_find(
+const struct kafka_member_protocol *kafka_classic_protocol_find(
     const struct kafka_classic_profile *profile, struct rt_bytes name) {
     for (size_t i = 0; i < profile->protocol_count; i++) {
         if (rt_bytes_equal(profile->protocols[i].name, name)) return &profile->protocols[i];
@@ -48,7 +48,7 @@ static void supports_change(struct kafka_classic *group,
                             const struct kafka_classic_profile *profile,
                             void (*change)(struct kafka_classic *group, struct rt_bytes name)) {
     for (size_t i = 0; i < profile->protocol_count; i++) {
-        const struct kafka_classic_protocol *protocol = &profile->protocols[i];
+        const struct kafka_member_protocol *protocol = &profile->protocols[i];
         if (kafka_classic_protocol_find(profile, protocol->name) == protocol)
             change(group, protocol->name);
     }
@@ -88,7 +88,7 @@ struct rt_bytes kafka_classic_vote(struct kafka_classic *group) {
 
 struct rt_bytes kafka_classic_metadata(const struct kafka_classic *group,
                                        const struct kafka_classic_member *member) {
-    const struct kafka_classic_protocol *protocol =
+    const struct kafka_member_protocol *protocol =
         kafka_classic_protocol_find(&member->profile, rt_buf_bytes(&group->protocol));
     return protocol ? protocol->metadata : RT_BYTES_LITERAL("");
 }
@@ -112,7 +112,7 @@ static struct rt_bytes bytes_copy(uint8_t **at, struct rt_bytes bytes) {
 
 static struct kafka_classic_member *member_new(const struct kafka_classic_profile *profile) {
     struct kafka_classic_member *member = rt_alloc_zero(1, kafka_classic_profile_bytes(profile));
-    struct kafka_classic_protocol *protocols = (void *)(member + 1);
+    struct kafka_member_protocol *protocols = (void *)(member + 1);
     uint8_t *at = (uint8_t *)(protocols + profile->protocol_count);
     member->profile = *profile;
     member->profile.id = bytes_copy(&at, profile->id);

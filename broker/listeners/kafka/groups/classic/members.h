@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_MEMBERS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_MEMBERS_H
 
-#include "runtime/arena.h"
+#include "broker/listeners/kafka/core/sets.h"
 #include "runtime/hash.h"
 
 enum { KAFKA_CLASSIC_PROTOCOLS_MAX = 32 };
@@ -18,9 +18,12 @@ enum kafka_classic_state {
     KAFKA_CLASSIC_STABLE
 };
 
-struct kafka_classic_protocol {
-    struct rt_bytes name, metadata;
-};
+// Consumer groups store it for their classic members.
+// clang-format off
+PROTO_KAFKA_RECORD(kafka_member_protocol,
+    (string, name),
+    (bytes, metadata));
+// clang-format on
 
 // What a member says when it joins.
 struct kafka_classic_profile {
@@ -28,7 +31,7 @@ struct kafka_classic_profile {
     struct rt_bytes instance_id;  // empty: the member is not static
     struct rt_bytes client_id, client_host;
     uint32_t session_ms, rebalance_ms;
-    const struct kafka_classic_protocol *protocols;  // the preferred one first
+    struct kafka_member_protocol *protocols;  // the preferred one first
     size_t protocol_count;
 };
 
@@ -92,7 +95,7 @@ void kafka_classic_member_free(struct kafka_classic *group, struct kafka_classic
 void kafka_classic_assign(struct kafka_classic *group, struct kafka_classic_member *member,
                           struct rt_bytes assignment);
 // Returns NULL if the member lacks the protocol.
-const struct kafka_classic_protocol *kafka_classic_protocol_find(
+const struct kafka_member_protocol *kafka_classic_protocol_find(
     const struct kafka_classic_profile *profile, struct rt_bytes name);
 // The member's metadata for the group's protocol.
 struct rt_bytes kafka_classic_metadata(const struct kafka_classic *group,

@@ -21,7 +21,7 @@ static void member_encode(const struct kafka_classic_member *member, struct rt_w
 }
 
 static void member_decode(struct kafka_classic *group, struct rt_reader *reader) {
-    struct kafka_classic_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
+    struct kafka_member_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
     struct kafka_classic_profile profile = {.protocols = protocols};
     profile.id = coord_stored_text_read(reader);
     profile.instance_id = coord_stored_text_read(reader);

@@ -35,13 +35,13 @@ static struct rt_bytes member_id_new(struct kafka_group_call *call, struct rt_by
                        words[3], words[4], words[5], words[6], words[7]));
 }
 
-static struct kafka_classic_profile profile_of(struct kafka_group_call *call) {
+struct kafka_classic_profile kafka_classic_profile_of(struct kafka_group_call *call) {
     const struct proto_kafka_join_group_request *body = call->request->body;
-    struct kafka_classic_protocol *protocols =
+    struct kafka_member_protocol *protocols =
         rt_arena_zero(&call->request->arena, body->protocols_count + 1, sizeof(*protocols));
     for (size_t i = 0; i < body->protocols_count; i++)
         protocols[i] =
-            (struct kafka_classic_protocol){body->protocols[i].name, body->protocols[i].metadata};
+            (struct kafka_member_protocol){body->protocols[i].name, body->protocols[i].metadata};
     int32_t rebalance_ms =
         body->rebalance_timeout_ms < 0 ? body->session_timeout_ms : body->rebalance_timeout_ms;
     return (struct kafka_classic_profile){.id = body->member_id,
@@ -81,7 +81,7 @@ static void join_group_serve(struct kafka_group_call *call) {
     response->member_id = body->member_id.size ? body->member_id : member_id_new(call, prefix);
     if (classic_calls_of(group)) return classic_calls_of(group)->join(call);
     struct kafka_classic *classic = kafka_classic_of(group);
-    struct kafka_classic_join join = {.profile = profile_of(call),
+    struct kafka_classic_join join = {.profile = kafka_classic_profile_of(call),
                                       .protocol_type = body->protocol_type,
                                       .takes_invitation =
                                           call->request->header.api_version >= INVITATION_SINCE};
