@@ -316,9 +316,9 @@ class Limits(MqttCase):
         self.doCleanups()
         wait_until("all sessions have ended", lambda: metric(self.server, "sessions") == 0)
 
-    def subscriber(self, topic=None):
+    def subscriber(self, topic=None, **options):
         """It acknowledges nothing until it is read, so one message is in flight."""
-        device = self.connect(receive_maximum=1)
+        device = self.connect(receive_maximum=1, **options)
         device.subscribe(topic or self.topic, 1)
         return device
 
@@ -352,12 +352,16 @@ class Limits(MqttCase):
         self.assertCountEqual(self.subscriber(f"{self.topic}/#").payloads(60), numbers(60))
 
     def test_qos_0_waits_behind_a_full_window_up_to_a_limit(self):
-        device, publisher = self.subscriber(), self.connect()
+        device, publisher = self.subscriber(client_id=self.topic), self.connect()
         self.route(["a", "b"])
         publish_all(publisher, [(self.topic, number * 300_000) for number in numbers(6)], qos=0)
         publisher.subscribe(unique())
         self.assertEqual([message.payload[:1] for message in device.drain()], [b"a", b"b", *numbers(4)])
         self.assertEqual(metric(self.server, "dropped_slow_total"), 2)
+        operator = Operator(self.server.http_port)
+        self.assertEqual(operator.mqtt("GET", "session", clientId=self.topic)["dropped"],
+                         {"inboxFull": 0, "slow": 2, "expired": 0, "tooLarge": 0, "denied": 0})
+        self.assertIn("slow", operator.why(self.topic))
 
     def test_further_filters_are_refused_and_present_ones_replaced(self):
         device = self.connect()

@@ -211,6 +211,7 @@ static const struct advice {
 },
   drop_advice[] = {
       {"inboxFull", "its inbox was full"},
+      {"slow", "they had QoS 0 and it read or acknowledged too slowly"},
       {"expired", "they had expired"},
       {"tooLarge", "they were above its maximum packet size"},
       {"denied", "it was not permitted to receive them"},

@@ -94,6 +94,7 @@ static json_t *session_json(const struct mqtt_session_view *view) {
     number_set(session, "inboxBytes", view->inbox_bytes);
     number_set(session, "unreleased", view->unreleased);
     number_set(dropped, "inboxFull", view->dropped_full);
+    number_set(dropped, "slow", view->dropped_slow);
     number_set(dropped, "expired", view->dropped_expired);
     number_set(dropped, "tooLarge", view->dropped_too_large);
     number_set(dropped, "denied", view->dropped_denied);

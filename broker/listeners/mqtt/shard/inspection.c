@@ -46,6 +46,7 @@ static struct mqtt_session_view session_view(const struct mqtt_session *session)
     }
     if (session->dropped) {
         view.dropped_full = session->dropped[MQTT_DROP_FULL];
+        view.dropped_slow = session->dropped[MQTT_DROP_SLOW];
         view.dropped_expired = session->dropped[MQTT_DROP_EXPIRED];
         view.dropped_too_large = session->dropped[MQTT_DROP_TOO_LARGE];
         view.dropped_denied = session->dropped[MQTT_DROP_DENIED];

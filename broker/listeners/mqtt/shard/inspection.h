@@ -36,7 +36,7 @@ struct mqtt_session_view {
     uint64_t inbox_bytes;
     uint32_t unreleased;  // QoS 2 messages of the device that wait for its PUBREL
     // The messages that the session did not get, counted since this broker took over the shard.
-    uint32_t dropped_full, dropped_expired, dropped_too_large, dropped_denied;
+    uint32_t dropped_full, dropped_slow, dropped_expired, dropped_too_large, dropped_denied;
     enum mqtt_hindrance hindrance;
 };
 
