@@ -34,14 +34,58 @@ static int16_t commit(const struct member *member, int32_t epoch) {
     return SIM_KAFKA_CALL(&reading, offset_commit, 9, request)->topics->partitions->error_code;
 }
 
-// Anna has both partitions, and is told to give one up for Bert.
-static void revocation_begin(void) {
+// Anna has been sent both partitions when Bert joins.
+static void rebalance_begin(void) {
     static const char *const flags[] = {SIM_KAFKA_FLAGS, NULL};
     cluster_open(1, flags);
     cr_assert_eq(cluster_admin(0, "PUT", TOPIC_PATH "/partitions", "2"), 204);
     cr_assert(!beat(anna, 0) && anna->partitions == 2);
     cr_assert(!beat(bert, 0) && bert->partitions == 0);
+}
+
+// Anna has both partitions, and is told to give one up for Bert.
+static void revocation_begin(void) {
+    rebalance_begin();
     cr_assert(!beat(anna, 2) && anna->partitions == 1 && anna->epoch == 1);
+}
+
+// Anna reports nothing while she is still taking both partitions.
+Test(sim_kafka_assigned, a_partition_that_is_not_reported_yet_is_not_given_up) {
+    rebalance_begin();
+    cr_assert(!beat(anna, 0) && !beat(bert, 0));
+    cr_assert_eq(bert->partitions, 0);
+    broker_restart(reading.broker);
+    cr_assert(!beat(bert, 0));
+    cluster_pass_ms(1000);  // the new coordinator makes its plan
+    cr_assert(!beat(anna, 0) && anna->partitions == 2);
+    cr_assert(!beat(bert, 0) && bert->partitions == 0);
+    cr_assert(!beat(anna, 2) && anna->partitions == 1);
+    cr_assert(!beat(anna, 1) && !beat(bert, 0) && bert->partitions == 1);
+    stage_close();
+}
+
+// Anna is told of the revocation before she has taken the partitions. After an error she sends all
+// fields, with the assignment that she had before.
+Test(sim_kafka_assigned, a_report_of_an_earlier_assignment_confirms_no_revocation) {
+    rebalance_begin();
+    const struct proto_kafka_consumer_group_heartbeat_request unchanged = {
+        rt_bytes_of(GROUP), id_of(anna), anna->epoch, .rebalance_timeout_ms = -1};
+    const struct proto_kafka_assignment *told =
+        heartbeat(&proto_kafka_consumer_group_heartbeat_api, &unchanged).assignment;
+    cr_assert(told && told->topic_partitions->partitions_count == 1);
+    cr_assert(!beat(anna, 0) && !beat(bert, 0));
+    cr_assert_eq(bert->partitions, 0);
+    cr_assert(!beat(anna, 2) && !beat(bert, 0) && bert->partitions == 0);
+    cr_assert(!beat(anna, 1) && !beat(bert, 0) && bert->partitions == 1);
+    stage_close();
+}
+
+Test(sim_kafka_assigned, partitions_of_a_deleted_topic_need_no_report) {
+    rebalance_begin();
+    cr_assert_eq(cluster_admin(0, "DELETE", TOPIC_PATH "/partitions", NULL), 204);
+    cluster_pass_ms(3000);
+    cr_assert(!beat(anna, 0) && anna->partitions == 0 && anna->epoch == 3);
+    stage_close();
 }
 
 Test(sim_kafka_assigned, a_revocation_goes_on_at_the_next_coordinator) {

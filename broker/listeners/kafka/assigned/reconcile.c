@@ -58,6 +58,32 @@ static bool may_own_any(const struct kafka_beat *beat, struct kafka_partition_se
            (!beat->owned.items || kafka_partition_set_count_common(set, beat->owned));
 }
 
+// After an error or a lost answer a client sends all fields again.
+static bool may_have_missed_answer(const struct kafka_roster *roster,
+                                   const struct kafka_beat *beat) {
+    if (roster->is_shared) return beat->named.items != NULL;
+    return beat->owned.items && (beat->named.items || beat->pattern.data);
+}
+
+// A client reports the last assignment that it has applied completely. If that lacks an assigned
+// partition, the client may be taking partitions now, and will report again when it has them. It
+// never reports those of a topic that was deleted or that it no longer subscribes to.
+static bool report_is_outdated(const struct kafka_roster_member *member,
+                               const struct kafka_beat *beat, struct rt_arena *arena) {
+    if (!beat->owned.items || beat->epoch == KAFKA_EPOCH_JOINS || beat->protocol_count)
+        return false;
+    const struct kafka_partition_set missing =
+        kafka_partition_set_without(member->state.assigned, beat->owned, arena);
+    for (size_t i = 0; missing.items_count && i < member->topic_count; i++) {
+        const struct kafka_roster_topic *topic = member->topics[i];
+        for (uint32_t index = 0; index < topic->partitions; index++) {
+            const struct kafka_partition_id id = {topic->id, (int32_t)index};
+            if (kafka_partition_set_has(missing, &id)) return true;
+        }
+    }
+    return false;
+}
+
 // Returns the member's target without the partitions that other members still own.
 static struct kafka_partition_set available_target_build(const struct kafka_roster *roster,
                                                          const struct kafka_roster_member *member,
@@ -78,6 +104,10 @@ static void state_reconcile(const struct kafka_roster *roster,
                             const struct kafka_roster_member *member, const struct kafka_beat *beat,
                             struct kafka_member_state *state, struct rt_arena *arena) {
     if (may_own_any(beat, state->revoking)) return;
+    // A report by itself follows the revocation. One among all fields may only repeat an older one.
+    if (state->revoking.items_count && may_have_missed_answer(roster, beat) &&
+        report_is_outdated(member, beat, arena))
+        return;
     struct kafka_partition_set surplus =
         kafka_partition_set_without(state->assigned, member->target, arena);
     if (!roster->is_shared && may_own_any(beat, surplus)) {
@@ -85,6 +115,11 @@ static void state_reconcile(const struct kafka_roster *roster,
         state->revoking = surplus;
         return;
     }
+    // The revocation begins with a later heartbeat. If it began now, the new assignment might equal
+    // the reported one, and the client would see nothing to confirm.
+    if (!roster->is_shared && surplus.items_count && !state->revoking.items_count &&
+        report_is_outdated(member, beat, arena))
+        return;
     if (surplus.items_count || state->revoking.items_count || state->epoch == KAFKA_EPOCH_JOINS)
         state->commit_epoch_min = roster->epoch.number;
     if (state->epoch != roster->epoch.number) state->previous_epoch = beat->epoch;
@@ -112,13 +147,6 @@ static struct kafka_beat_outcome leave_decide(const struct kafka_roster_member *
     return (struct kafka_beat_outcome){
         .records = {kafka_roster_member_record(member->id, stays ? &state : NULL, arena)},
         .record_count = 1};
-}
-
-// After an error or a lost answer a client sends all fields again.
-static bool may_have_missed_answer(const struct kafka_roster *roster,
-                                   const struct kafka_beat *beat) {
-    if (roster->is_shared) return beat->named.items != NULL;
-    return beat->owned.items && (beat->named.items || beat->pattern.data);
 }
 
 struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
