@@ -6,6 +6,7 @@
 #include "broker/backup/records.h"
 #include "broker/backup/run.h"
 #include "broker/cluster/owners/peers.h"
+#include "broker/records/follower.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/backoff.h"
 #include "runtime/log.h"
@@ -27,10 +28,7 @@ struct backup_service {
     struct rt_gauge age, interval, failed, warned;
 
     json_t *status;  // NULL: not read yet
-    struct meta_client_watch watch;
-    struct meta_record_op follow;
-    struct rt_arena arena;
-    bool is_following, is_outdated;
+    struct broker_follower *follower;
 
     struct backup_run *run;          // NULL: none
     struct backup_request *request;  // waits for the pin
@@ -62,16 +60,15 @@ static uint64_t number_of(const json_t *object, const char *name) {
     return value > 0 ? (uint64_t)value : 0;
 }
 
-static json_t *object_parse(const struct meta_record_op *op, rt_err err) {
+static json_t *object_parse(const struct meta_record_op *read) {
     json_t *value = NULL;
-    if (!err && !rt_json_parse(op->data, &value, NULL) && json_is_object(value)) return value;
+    if (read && !rt_json_parse(read->data, &value, NULL) && json_is_object(value)) return value;
     json_decref(value);
     return json_object();
 }
 
 static void end_if_idle(struct backup_service *self) {
-    if (!self->closed || self->run || self->is_following) return;
-    meta_records_unwatch(self->records, &self->watch);
+    if (!self->closed || self->run) return;
     rt_timer_cancel(&self->tick);
     rt_metric_unregister(&self->age.metric);
     rt_metric_unregister(&self->interval.metric);
@@ -80,7 +77,6 @@ static void end_if_idle(struct backup_service *self) {
     rt_defer(self->loop, self->closed);
     json_decref(self->status);
     json_decref(self->key_source);
-    rt_arena_fini(&self->arena);
     rt_free(self);
 }
 
@@ -135,7 +131,7 @@ static void on_status_read(struct meta_record_op *op, rt_err err) {
     const struct rt_bytes path = RT_BYTES_LITERAL(BACKUP_STATUS_PATH);
     struct rt_buf text = {0};
     if ((err && err != RT_ENOTFOUND) || self->is_stopped) return on_stored(op, err);
-    json_t *status = object_parse(op, err);
+    json_t *status = object_parse(err ? NULL : op);
     status_change(self, status);
     rt_json_print(status, &text);
     json_decref(self->status);
@@ -332,8 +328,6 @@ static bool is_due(const struct backup_service *self) {
            (now_ms > last_ms ? now_ms - last_ms : last_ms - now_ms) >= interval_s(self) * 1000;
 }
 
-static void status_follow(struct backup_service *self);
-
 static void tick_fire(struct rt_timer *timer) {
     struct backup_service *self = rt_container_of(timer, struct backup_service, tick);
     struct backup_request request = {0};
@@ -346,7 +340,6 @@ static void tick_fire(struct rt_timer *timer) {
     const json_t *last = json_array_get(json_object_get(self->status, "runs"), 0);
     rt_gauge_set(&self->warned, json_object_get(last, "warning") != NULL);
     if (state.since_ms) rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
-    if (self->is_outdated) status_follow(self);
     const rt_err err = is_due(self) ? run_begin(self, &request, true) : RT_OK;
     if (!err) return;
     attempt_record(self, err, request.why.text);
@@ -356,32 +349,10 @@ static void tick_fire(struct rt_timer *timer) {
 
 // FOLLOWING THE STATUS
 
-static void on_followed(struct meta_record_op *op, rt_err err) {
-    struct backup_service *self = rt_container_of(op, struct backup_service, follow);
-    self->is_following = false;
-    if (self->is_stopped) return end_if_idle(self);
-    if (!err || err == RT_ENOTFOUND) {
-        json_decref(self->status);
-        self->status = object_parse(op, err);
-    } else {
-        self->is_outdated = true;
-    }
-    rt_timer_after(&self->tick, self->is_outdated ? TICK_MS * RT_NS_PER_MS : 0);
-}
-
-static void status_follow(struct backup_service *self) {
-    if (self->is_following) return;
-    self->is_following = true;
-    self->is_outdated = false;
-    rt_arena_clear(&self->arena);
-    meta_record_follow(self->records, &self->follow, RT_BYTES_LITERAL(BACKUP_STATUS_PATH),
-                       &self->arena, &self->watch, on_followed);
-}
-
-static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
-    struct backup_service *self = rt_container_of(watch, struct backup_service, watch);
-    (void)event;
-    self->is_outdated = true;
+static void on_status_changed(void *owner, const struct meta_record_op *read) {
+    struct backup_service *self = owner;
+    json_decref(self->status);
+    self->status = object_parse(read);
     rt_timer_after(&self->tick, 0);
 }
 
@@ -480,23 +451,28 @@ struct backup_service *backup_service_open(const struct backup_service_options *
                                       .ended = on_ended};
     self->opened_ms = wall_ms(self);
     self->host.alone_since_ms = options->is_alone ? (int64_t)self->opened_ms : 0;
-    self->watch.fired = watch_fired;
     rt_timer_init(&self->tick, self->loop, tick_fire, "backup.schedule");
     gauges_register(self);
     backup_service_reconfigure(self);
-    status_follow(self);
+    const struct broker_follower_options following = {.loop = self->loop,
+                                                      .records = self->records,
+                                                      .retry = RT_RETRY_NORMAL,
+                                                      .owner = self,
+                                                      .changed = on_status_changed};
+    self->follower = broker_follower_start(&following, BACKUP_STATUS_PATH, "");
     return self;
 }
 
 void backup_service_stop(struct backup_service *self) {
     if (!self || self->is_stopped) return;
     self->is_stopped = true;
-    if (self->is_following) meta_record_cancel(&self->follow);
+    broker_follower_stop(self->follower);
     if (self->result) meta_record_cancel(&self->store);
     if (self->run) backup_run_cancel(self->run, "the broker stops");
 }
 
 void backup_service_close(struct backup_service *self, struct rt_task *closed) {
+    backup_service_stop(self);
     self->closed = closed;
     end_if_idle(self);
 }

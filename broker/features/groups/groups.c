@@ -4,10 +4,10 @@
 
 #include "broker/features/features.h"
 #include "broker/features/replication/replication.h"
+#include "broker/records/follower.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/pieces.h"
 #include "runtime/log.h"
-#include "runtime/backoff.h"
 
 // The groups that topics of this loop belong to.
 struct groups {
@@ -22,11 +22,7 @@ struct group {
     struct groups *all;
     struct rt_list topics;  // struct member
     struct rt_timer turn;   // when the group may deliver more
-    struct meta_record_op record;
-    struct meta_client_watch watch;
-    struct rt_arena arena;
-    struct rt_timer retry;
-    bool is_reading, reads_again;
+    struct broker_follower *follower;
     char name[];
 };
 
@@ -107,67 +103,23 @@ static void limit_set(struct group *group, enum broker_flow flow, struct broker_
     broker_group_share(&group->base, flow, &limit);  // until the limits are divided again
 }
 
-static void record_apply(struct group *group, const json_t *record) {
+static void on_read_failed(void *owner, rt_err err) {
+    const struct group *group = owner;
+    rt_log_warn("broker", "the limits of a resource group cannot be read group=%s err=%s",
+                group->name, rt_err_name(err));
+}
+
+// Without a record the group has no limits. After an error the last ones stay.
+static void on_record(void *owner, const struct meta_record_op *read) {
+    struct group *group = owner;
+    json_t *record = NULL;
+    const rt_err err = read ? rt_json_parse(read->data, &record, NULL) : RT_OK;
+    if (err) return on_read_failed(group, err);
     limit_set(group, BROKER_FLOW_PUBLISH,
               limit_of(record, "publishRateInMsgs", "publishRateInBytes"));
     limit_set(group, BROKER_FLOW_DISPATCH,
               limit_of(record, "dispatchRateInMsgs", "dispatchRateInBytes"));
-}
-
-static void group_free_if_unused(struct group *group) {
-    struct groups *all = group->all;
-    struct broker_topics *topics = all->common.topics;
-    if (!rt_list_is_empty(&group->topics) || group->is_reading) return;
-    rt_timer_cancel(&group->retry);
-    rt_timer_cancel(&group->turn);
-    meta_records_unwatch(topics->storage->context.records, &group->watch);
-    rt_arena_fini(&group->arena);
-    HASH_DEL(all->items, group);
-    rt_free(group);
-    if (all->is_closing && !all->items) rt_free(all);
-    broker_topics_drop(topics);
-}
-
-static void record_read(struct group *group);
-
-static void on_record(struct meta_record_op *op, rt_err err) {
-    struct group *group = rt_container_of(op, struct group, record);
-    json_t *record = NULL;
-    group->is_reading = false;
-    if (rt_list_is_empty(&group->topics)) return group_free_if_unused(group);
-    if (err == RT_ECANCELED) return record_read(group);  // topics have joined it since
-    if (!err) err = rt_json_parse(op->data, &record, NULL);
-    // Without a record the group has no limits. After any other error the last ones stay.
-    if (!err || err == RT_ENOTFOUND) record_apply(group, record);
     json_decref(record);
-    if (err && err != RT_ENOTFOUND) {
-        rt_log_warn("broker", "the limits of a resource group cannot be read group=%s err=%s",
-                    group->name, rt_err_name(err));
-        return rt_timer_retry(&group->retry, RT_RETRY_LONG);
-    }
-    if (group->reads_again) record_read(group);
-}
-
-static void record_read(struct group *group) {
-    struct rt_buf path = {0};
-    group->reads_again = group->is_reading;
-    if (group->is_reading) return;
-    group->is_reading = true;
-    rt_timer_cancel(&group->retry);
-    rt_arena_clear(&group->arena);
-    rt_buf_print(&path, "/admin/resourcegroups/%s", group->name);
-    meta_record_follow(group->all->common.topics->storage->context.records, &group->record,
-                       rt_buf_bytes(&path), &group->arena, &group->watch, on_record);
-    rt_buf_fini(&path);
-}
-
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
-    (void)event;  // this also happens when the session has ended
-    record_read(rt_container_of(watch, struct group, watch));
-}
-
-static void retry_fire(struct rt_timer *timer) {
-    record_read(rt_container_of(timer, struct group, retry));
 }
 
 // MEMBERS
@@ -192,14 +144,29 @@ static struct group *group_ensure(struct groups *all, const char *name) {
     memcpy(group->name, name, size);
     group->base.name = group->name;
     group->all = all;
-    group->watch.fired = on_changed;
     rt_list_init(&group->topics);
-    rt_timer_init(&group->retry, topics->loop, retry_fire, "broker.resource_group");
     rt_timer_init(&group->turn, topics->loop, turn_fire, "broker.resource_group_turn");
     broker_topics_hold(topics);
     HASH_ADD_KEYPTR(hh, all->items, group->name, size, group);
-    record_read(group);
+    const struct broker_follower_options options = {.loop = topics->loop,
+                                                    .records = topics->storage->context.records,
+                                                    .retry = RT_RETRY_LONG,
+                                                    .owner = group,
+                                                    .changed = on_record,
+                                                    .failed = on_read_failed};
+    group->follower = broker_follower_start(&options, "/admin/resourcegroups/", name);
     return group;
+}
+
+static void group_free(struct group *group) {
+    struct groups *all = group->all;
+    struct broker_topics *topics = all->common.topics;
+    broker_follower_stop(group->follower);
+    rt_timer_cancel(&group->turn);
+    HASH_DEL(all->items, group);
+    rt_free(group);
+    if (all->is_closing && !all->items) rt_free(all);
+    broker_topics_drop(topics);
 }
 
 static void group_leave(struct member *member) {
@@ -208,9 +175,7 @@ static void group_leave(struct member *member) {
     member->is_waiting = false;
     if (!group) return;
     rt_list_remove(&member->link);
-    if (!rt_list_is_empty(&group->topics)) return;
-    if (group->is_reading) meta_record_cancel(&group->record);
-    group_free_if_unused(group);
+    if (rt_list_is_empty(&group->topics)) group_free(group);
 }
 
 static void group_join(struct broker_topic *topic, const char *name) {

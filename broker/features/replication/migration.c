@@ -4,20 +4,17 @@
 
 #include "broker/features/features.h"
 #include "broker/features/replication/replication.h"
+#include "broker/records/follower.h"
+#include "runtime/backoff.h"
 #include "runtime/json/json.h"
 #include "runtime/log.h"
-#include "runtime/backoff.h"
 
 // What the topics of a loop share: the record with the policies of this cluster.
 struct migration {
     struct broker_common common;
     struct broker_topics *topics;
-    struct meta_record_op op;
-    struct meta_client_watch watch;
-    struct rt_arena arena;
-    struct rt_timer retry;
+    struct broker_follower *follower;  // NULL: no topic has needed the record yet
     struct rt_buf url, url_tls;
-    bool has_begun, is_reading, reads_again, is_closing;
     bool is_known;          // the record was read, or there is none
     bool is_on;             // the whole cluster migrates, not only some namespaces
     bool terminates;        // is_on, and topics may be terminated for it
@@ -64,7 +61,7 @@ static bool is_fully_replicated(const struct broker_topic *topic) {
 bool broker_migration_of(const struct broker_topic *topic, struct broker_migration *target) {
     const struct migration *self = migration_of(topic->topics);
     *target = (struct broker_migration){0};
-    if (!self || !self->has_begun || !may_migrate(topic) ||
+    if (!self || !self->follower || !may_migrate(topic) ||
         !managed_ledger_is_terminated(topic->log))
         return false;
     if (!self->is_known) return true;
@@ -134,17 +131,16 @@ static void migrate_retry_fire(struct rt_timer *timer) {
 
 // THE RECORD
 
-static void record_read(struct migration *self);
-
 static void url_copy(const json_t *urls, const char *name, struct rt_buf *text) {
     const char *value = json_string_value(json_object_get(urls, name));
     rt_buf_clear(text);
     if (value) rt_buf_print(text, "%s", value);
 }
 
-static void record_apply(struct migration *self, struct rt_bytes data) {
+static void on_record(void *owner, const struct meta_record_op *read) {
+    struct migration *self = owner;
     json_t *record = NULL;
-    if (data.size && rt_json_parse(data, &record, NULL)) {
+    if (read && rt_json_parse(read->data, &record, NULL)) {
         rt_log_error("broker", "the record that says whether the cluster migrates is damaged");
         return;
     }
@@ -166,80 +162,42 @@ static void record_apply(struct migration *self, struct rt_bytes data) {
     topics_migrate(self);
 }
 
-static void migration_free(struct migration *self) {
-    struct broker_topics *topics = self->topics;
-    rt_arena_fini(&self->arena);
-    rt_buf_fini(&self->url);
-    rt_buf_fini(&self->url_tls);
-    rt_free(self);
-    broker_topics_drop(topics);
-}
-
-static void on_record(struct meta_record_op *op, rt_err err) {
-    struct migration *self = rt_container_of(op, struct migration, op);
-    self->is_reading = false;
-    if (self->is_closing) return migration_free(self);
-    if (self->reads_again) return record_read(self);
-    if (err && err != RT_ENOTFOUND) return rt_timer_retry(&self->retry, RT_RETRY_LONG);
-    record_apply(self, err ? RT_BYTES(NULL, 0) : op->data);
-}
-
-static void record_read(struct migration *self) {
-    struct rt_buf path = {0};
-    self->is_reading = true;
-    self->reads_again = false;
-    rt_timer_cancel(&self->retry);
-    rt_arena_clear(&self->arena);
-    rt_buf_print(&path, "/admin/clusters/%s/policies", self->topics->spaces.cluster);
-    meta_record_follow(self->topics->storage->context.records, &self->op, rt_buf_bytes(&path),
-                       &self->arena, &self->watch, on_record);
-    rt_buf_fini(&path);
-}
-
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
-    struct migration *self = rt_container_of(watch, struct migration, watch);
-    (void)event;  // this also happens when the session has ended
-    if (self->is_closing) return;
-    self->reads_again = self->is_reading;
-    if (!self->is_reading) record_read(self);
-}
-
-static void retry_fire(struct rt_timer *timer) {
-    record_read(rt_container_of(timer, struct migration, retry));
-}
-
 // LIFE
 
 static void on_loop_start(struct broker_topics *topics) {
     struct migration *self = RT_NEW(struct migration);
     self->topics = topics;
-    self->watch.fired = on_changed;
-    rt_timer_init(&self->retry, topics->loop, retry_fire, "broker.migration");
     rt_timer_init(&self->again, topics->loop, migrate_retry_fire, "broker.migration_again");
     broker_common_add(topics, &self->common, &broker_feature_migration);
 }
 
 static void on_loop_stop(struct broker_common *common) {
     struct migration *self = rt_container_of(common, struct migration, common);
-    broker_topics_hold(self->topics);
-    self->is_closing = true;
-    rt_timer_cancel(&self->retry);
+    broker_follower_stop(self->follower);
     rt_timer_cancel(&self->again);
-    if (self->has_begun) meta_records_unwatch(self->topics->storage->context.records, &self->watch);
-    if (self->is_reading)
-        meta_record_cancel(&self->op);
-    else
-        migration_free(self);
+    rt_buf_fini(&self->url);
+    rt_buf_fini(&self->url_tls);
+    rt_free(self);
+}
+
+static void record_follow(struct migration *self) {
+    struct rt_arena arena = {0};
+    const struct broker_follower_options options = {.loop = self->topics->loop,
+                                                    .records =
+                                                        self->topics->storage->context.records,
+                                                    .retry = RT_RETRY_LONG,
+                                                    .owner = self,
+                                                    .changed = on_record};
+    const char *name = rt_arena_print(&arena, "%s/policies", self->topics->spaces.cluster);
+    self->follower = broker_follower_start(&options, "/admin/clusters/", name);
+    rt_arena_fini(&arena);
 }
 
 // The record is read when the first topic needs it.
 static void on_settings_change(struct broker_topic *topic) {
     struct migration *self = migration_of(topic->topics);
     if (!self || !topic->name.is_persistent || !topic->topics->spaces.cluster) return;
-    if (!self->has_begun) {
-        self->has_begun = true;
-        record_read(self);
-    }
+    if (!self->follower) record_follow(self);
     topic_migrate(topic);
 }
 

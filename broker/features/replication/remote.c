@@ -5,10 +5,10 @@
 
 #include "broker/features/replication/memory_share.h"
 #include "broker/features/replication/tenant_clusters.h"
+#include "broker/records/follower.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
-#include "runtime/backoff.h"
 
 enum { CLOSE_MS = 1000 };
 
@@ -32,12 +32,8 @@ struct replication_remote {
     struct replication_share share;
     struct replication_peer *peer;  // the current one, or NULL
     unsigned peer_count;            // includes those that are being opened or closed
-    struct meta_record_op op;
-    struct meta_client_watch watch;
-    struct rt_arena arena;
+    struct broker_follower *follower;
     struct rt_buf record;  // as it was read last
-    struct rt_timer retry;
-    bool is_reading, reads_again;
     char trouble[320];  // why there is no client; empty: there is one
     char name[];
 };
@@ -55,11 +51,10 @@ static void maybe_free(struct replication_remotes *remotes) {
     struct replication_remote *remote, *next;
     if (!remotes->is_closing) return;
     HASH_ITER (hh, remotes->items, remote, next) {
-        if (remote->is_reading || remote->peer_count || !rt_list_is_empty(&remote->users)) return;
+        if (remote->peer_count || !rt_list_is_empty(&remote->users)) return;
     }
     HASH_ITER (hh, remotes->items, remote, next) {
         HASH_DEL(remotes->items, remote);
-        rt_arena_fini(&remote->arena);
         rt_buf_fini(&remote->record);
         rt_free(remote);
     }
@@ -186,52 +181,19 @@ static void peer_new(struct replication_remote *remote) {
 
 // THE RECORD of the cluster
 
-static void record_read(struct replication_remote *remote);
-
-static void on_record(struct meta_record_op *op, rt_err err) {
-    struct replication_remote *remote = rt_container_of(op, struct replication_remote, op);
-    struct replication_remotes *remotes = remote->remotes;
-    remote->is_reading = false;
-    if (remotes->is_closing) return maybe_free(remotes);
-    if (remote->reads_again) return record_read(remote);
-    if (remotes->own.size && (!err || err == RT_ENOTFOUND)) {
-        op->data = rt_buf_bytes(&remotes->own);
-        err = RT_OK;
-    }
-    if (err == RT_ENOTFOUND) {
+static void on_record(void *owner, const struct meta_record_op *read) {
+    struct replication_remote *remote = owner;
+    const struct rt_buf *own = &remote->remotes->own;
+    if (!read && !own->size) {
         rt_buf_clear(&remote->record);
         error_text_set(remote, "the cluster is not known here; create it with its URLs");
         return peer_replace(remote, NULL);
     }
-    if (err) return rt_timer_retry(&remote->retry, RT_RETRY_LONG);
-    if (remote->peer && rt_bytes_equal(rt_buf_bytes(&remote->record), op->data)) return;
+    const struct rt_bytes record = own->size ? rt_buf_bytes(own) : read->data;
+    if (remote->peer && rt_bytes_equal(rt_buf_bytes(&remote->record), record)) return;
     rt_buf_clear(&remote->record);
-    rt_buf_append(&remote->record, op->data);
+    rt_buf_append(&remote->record, record);
     peer_new(remote);
-}
-
-static void record_read(struct replication_remote *remote) {
-    struct rt_buf path = {0};
-    rt_timer_cancel(&remote->retry);
-    remote->is_reading = true;
-    remote->reads_again = false;
-    rt_arena_clear(&remote->arena);
-    rt_buf_print(&path, "/admin/clusters/%s", remote->name);
-    meta_record_follow(remote->remotes->topics->storage->context.records, &remote->op,
-                       rt_buf_bytes(&path), &remote->arena, &remote->watch, on_record);
-    rt_buf_fini(&path);
-}
-
-static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
-    struct replication_remote *remote = rt_container_of(watch, struct replication_remote, watch);
-    (void)event;  // this also happens when the session has ended
-    if (remote->remotes->is_closing) return;
-    remote->reads_again = remote->is_reading;
-    if (!remote->is_reading) record_read(remote);
-}
-
-static void retry_fire(struct rt_timer *timer) {
-    record_read(rt_container_of(timer, struct replication_remote, retry));
 }
 
 // USERS
@@ -261,11 +223,16 @@ void replication_remote_join(struct replication_remotes *remotes, const char *cl
         remote = rt_alloc_zero(1, sizeof(*remote) + size + 1);
         memcpy(remote->name, cluster, size);
         remote->remotes = remotes;
-        remote->watch.fired = on_changed;
         rt_list_init(&remote->users);
-        rt_timer_init(&remote->retry, remotes->loop, retry_fire, "broker.replication_cluster");
         HASH_ADD_KEYPTR(hh, remotes->items, remote->name, size, remote);
-        record_read(remote);
+        const struct broker_follower_options options = {
+            .loop = remotes->loop,
+            .records = remotes->topics->storage->context.records,
+            .retry = RT_RETRY_LONG,
+            .owner = remote,
+            .changed = on_record};
+        if (!remotes->is_closing)
+            remote->follower = broker_follower_start(&options, "/admin/clusters/", cluster);
     }
     if (user->tenant_name.size && !remotes->own.size)
         offload_custody_share(remotes->topics->storage->offload);
@@ -346,9 +313,7 @@ void replication_remotes_close(struct replication_remotes *remotes) {
     rt_list_remove(&remotes->custody.link);
     replication_tenants_close(&remotes->tenants);
     HASH_ITER (hh, remotes->items, remote, next) {
-        rt_timer_cancel(&remote->retry);
-        meta_records_unwatch(remotes->topics->storage->context.records, &remote->watch);
-        if (remote->is_reading) meta_record_cancel(&remote->op);
+        broker_follower_stop(remote->follower);
         peer_replace(remote, NULL);
     }
     remotes->is_closing = true;

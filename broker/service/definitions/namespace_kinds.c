@@ -3,7 +3,7 @@
 
 #include "broker/config/log_configs.h"
 #include "broker/features/queues/shared/queue_settings.h"
-#include "broker/service/definitions/followed.h"
+#include "broker/records/follower.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/manage/management.h"
 #include "broker/service/manage/steps.h"
@@ -18,7 +18,7 @@ struct layout {
 struct view {
     struct broker_definition_worker *worker;
     const struct layout *layout;
-    struct followed *followed;
+    struct broker_follower *follower;
     json_t *flat;                     // of the record as it was last read; NULL: it has to be read
     json_t *reported;                 // as it was when the worker last heard of changes
     void (*then)(struct view *self);  // NULL: no operation is in flight
@@ -146,13 +146,19 @@ static void view_open(struct broker_definition_worker *worker, const struct layo
                                         .is_stopping = &self->is_closed,
                                         .refused = on_refused};
     steps_begin(self, NULL);
-    self->followed = followed_start(worker->service, self->steps.path, false, on_changed, self);
+    const struct broker_follower_options options = {.loop = worker->service->loop,
+                                                    .records =
+                                                        broker_service_records(worker->service),
+                                                    .retry = RT_RETRY_NORMAL,
+                                                    .owner = self,
+                                                    .changed = on_changed};
+    self->follower = broker_follower_start(&options, self->steps.path, "");
 }
 
 static void view_close(struct broker_definition_worker *worker) {
     struct view *self = worker->state;
     self->is_closed = true;
-    followed_end(self->followed);
+    broker_follower_stop(self->follower);
     if (self->then) return broker_steps_cancel(&self->steps);
     view_free(self);
 }

@@ -2,7 +2,7 @@
 // list of clusters, and of a tenant that may use one cluster only its record.
 #include <string.h>
 
-#include "broker/service/definitions/followed.h"
+#include "broker/records/follower.h"
 #include "broker/service/definitions/state.h"
 
 #define CLUSTERS "/admin/clusters"
@@ -13,7 +13,7 @@ struct item {
     UT_hash_handle hh;
     struct broker_definitions *all;
     struct item *tenant;  // of a namespace
-    struct followed *record, *list;
+    struct broker_follower *record, *list;
     struct item *spaces;  // of a tenant
     json_t *allowed;      // the clusters of a tenant; NULL: its record has not been read
     bool is_admitted;     // another cluster sends definitions to the namespace
@@ -22,7 +22,7 @@ struct item {
 };
 
 struct definitions_survey {
-    struct followed *cluster_list, *tenant_list;
+    struct broker_follower *cluster_list, *tenant_list;
     struct item *clusters, *tenants;
 };
 
@@ -36,20 +36,30 @@ static const char *own_cluster(const struct broker_definitions *all) {
     return broker_service_cluster(all->service);
 }
 
+static struct broker_follower *follow(const struct broker_definitions *all, const char *folder,
+                                      const char *name, bool lists_children,
+                                      broker_record_changed_fn *changed, void *owner) {
+    const struct broker_follower_options options = {.loop = all->service->loop,
+                                                    .records = broker_service_records(all->service),
+                                                    .retry = RT_RETRY_NORMAL,
+                                                    .lists_children = lists_children,
+                                                    .owner = owner,
+                                                    .changed = changed};
+    return broker_follower_start(&options, folder, name);
+}
+
 // `root` ends where `name` begins.
 static struct item *item_get_or_add(struct broker_definitions *all, struct item **items,
-                                    const char *root, struct rt_bytes name, followed_fn *changed) {
+                                    const char *root, struct rt_bytes name,
+                                    broker_record_changed_fn *changed) {
     struct item *item = NULL;
-    struct rt_buf path = {0};
     HASH_FIND(hh, *items, name.data, name.size, item);
     if (item) return item;
     item = rt_alloc_zero(1, sizeof(*item) + name.size + 1);
     memcpy(item->name, name.data, name.size);
     HASH_ADD_KEYPTR(hh, *items, item->name, name.size, item);
-    rt_buf_print(&path, "%s%s%c", root, item->name, 0);
     item->all = all;
-    item->record = followed_start(all->service, (const char *)path.data, false, changed, item);
-    rt_buf_fini(&path);
+    item->record = follow(all, root, item->name, false, changed, item);
     return item;
 }
 
@@ -59,8 +69,8 @@ static void item_free(struct item **items, struct item *item) {
         item->tenant ? definitions_space_find(item->all, rt_bytes_of(item->name)) : NULL;
     if (space) definitions_space_close(space);
     HASH_DEL(*items, item);
-    followed_end(item->record);
-    followed_end(item->list);
+    broker_follower_stop(item->record);
+    broker_follower_stop(item->list);
     json_decref(item->allowed);
     rt_free(item);
 }
@@ -112,7 +122,6 @@ static void on_namespaces(void *owner, const struct meta_record_op *op) {
 
 static void on_tenant(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
-    struct rt_buf path = {0};
     if (!op) return item_free(&self->all->survey->tenants, self);
     json_t *record = record_parse(op), *allowed = json_array();
     json_array_extend(allowed, json_object_get(record, "allowedClusters"));
@@ -121,12 +130,9 @@ static void on_tenant(void *owner, const struct meta_record_op *op) {
     json_decref(self->allowed);
     self->allowed = allowed;
     for (struct item *at = self->spaces; has_changed && at; at = at->hh.next)
-        followed_refresh(at->record);
+        broker_follower_refresh(at->record);
     if (self->list || json_array_size(allowed) < 2) return;
-    rt_buf_print(&path, POLICIES "/%s%c", self->name, 0);
-    self->list =
-        followed_start(self->all->service, (const char *)path.data, true, on_namespaces, self);
-    rt_buf_fini(&path);
+    self->list = follow(self->all, POLICIES "/", self->name, true, on_namespaces, self);
 }
 
 static struct item *tenant_get_or_add(struct broker_definitions *all, struct rt_bytes name) {
@@ -160,21 +166,21 @@ static void on_clusters(void *owner, const struct meta_record_op *op) {
         (void)item_get_or_add(all, &self->clusters, CLUSTERS "/", op->names[i], on_cluster);
     }
     if (self->clusters && !self->tenant_list)
-        self->tenant_list = followed_start(all->service, POLICIES, true, on_tenants, all);
+        self->tenant_list = follow(all, POLICIES, "", true, on_tenants, all);
 }
 
 // STARTING AND STOPPING
 
 void definitions_survey_start(struct broker_definitions *all) {
     all->survey = RT_NEW(struct definitions_survey);
-    all->survey->cluster_list = followed_start(all->service, CLUSTERS, true, on_clusters, all);
+    all->survey->cluster_list = follow(all, CLUSTERS, "", true, on_clusters, all);
 }
 
 void definitions_survey_admit(struct broker_definitions *all, const char *space) {
     struct item *tenant = tenant_get_or_add(all, RT_BYTES(space, strcspn(space, "/")));
     struct item *item = namespace_get_or_add(tenant, rt_bytes_of(space));
     item->is_admitted = true;
-    followed_refresh(item->record);
+    broker_follower_refresh(item->record);
 }
 
 // A namespace name in Pulsar's v1 form contains a cluster, and is never replicated.
@@ -190,8 +196,8 @@ bool definitions_survey_has_read(const struct broker_definitions *all, const cha
 
 void definitions_survey_stop(struct broker_definitions *all) {
     struct definitions_survey *self = all->survey;
-    followed_end(self->cluster_list);
-    followed_end(self->tenant_list);
+    broker_follower_stop(self->cluster_list);
+    broker_follower_stop(self->tenant_list);
     while (self->clusters) item_free(&self->clusters, self->clusters);
     while (self->tenants) item_free(&self->tenants, self->tenants);
     rt_free(self);
