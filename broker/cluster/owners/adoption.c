@@ -4,12 +4,12 @@
 
 #include "broker/cluster/owners/owners_internal.h"
 
-enum { FIRST_MS = 5000, ROUND_MS = 300000 };
+enum { FIRST_MS = 5000, ROUND_MS = 300000, NAMESPACE_DEPTH = 2 };
 
-typedef void listed_fn(struct broker_adoption *self, const struct rt_bytes *names, size_t count);
+#define ROOT "/managed-ledgers"
 
 static void round_end(struct broker_adoption *self) {
-    rt_arena_fini(&self->names);
+    broker_tree_walk_fini(&self->tree);
     rt_arena_fini(&self->lists);
     self->is_busy = false;
     self->has_searched = true;
@@ -19,11 +19,11 @@ static void round_end(struct broker_adoption *self) {
     if (self->closed) rt_defer(self->owners->loop, self->closed);
 }
 
-static void children_list(struct broker_adoption *self, struct rt_arena *arena, const char *path,
+static void children_list(struct broker_adoption *self, const char *path,
                           meta_record_done_fn *done) {
     self->is_listing = true;
-    meta_record_list(self->owners->options.access->records, &self->op, rt_bytes_of(path), arena,
-                     NULL, done);
+    meta_record_list(self->owners->options.access->records, &self->op, rt_bytes_of(path),
+                     &self->lists, NULL, done);
 }
 
 // Treats a failed listing as empty. The next round lists again.
@@ -43,11 +43,9 @@ static void orphan_next(struct broker_adoption *self);
 // the bundles for which it would choose itself.
 static bool is_our_turn(struct broker_adoption *self) {
     struct broker_peers *peers = &self->owners->peers;
-    struct rt_bytes space = self->spaces[self->space - 1];
     char range[BROKER_RANGE_TEXT_SIZE];
     broker_range_print(&self->orphans[self->orphan - 1], range);
-    const char *name =
-        rt_arena_print(&self->lists, "%.*s/%s", (int)space.size, (const char *)space.data, range);
+    const char *name = rt_arena_print(&self->lists, "%s/%s", self->space, range);
     if (!broker_peers_can_choose(peers) || !owners_groups_ensure(self->owners, name)) return false;
     const struct broker_peer *chosen = broker_peers_choose(peers, name);
     return chosen && broker_peer_is_self(chosen);
@@ -55,7 +53,7 @@ static bool is_our_turn(struct broker_adoption *self) {
 
 static void owner_request(struct broker_adoption *self, bool takes,
                           void (*done)(struct broker_ask *ask, rt_err err)) {
-    self->ask = (struct broker_ask){.space = self->spaces[self->space - 1],
+    self->ask = (struct broker_ask){.space = rt_bytes_of(self->space),
                                     .hash = self->orphans[self->orphan - 1].low,
                                     .only_looks = !takes,
                                     .is_authoritative = takes,
@@ -87,12 +85,11 @@ static void orphan_next(struct broker_adoption *self) {
 // Keeps only bundles that have topics.
 static void on_topics(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listing_end(op, err);
-    struct rt_bytes space = self->spaces[self->space - 1];
     bool *has_topics = rt_arena_zero(&self->lists, self->orphan_count + 1, sizeof(bool));
     struct rt_buf full = {0};
     for (size_t i = 0; i < op->name_count; i++) {
         rt_buf_clear(&full);
-        rt_buf_print(&full, "persistent://%.*s/", (int)space.size, (const char *)space.data);
+        rt_buf_print(&full, "persistent://%s/", self->space);
         if (broker_name_decode(op->names[i], &full)) continue;
         uint32_t hash = broker_bundle_hash(rt_buf_bytes(&full));
         for (size_t k = 0; k < self->orphan_count; k++) {
@@ -114,7 +111,6 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
 // broker's former process, whose session lives on for a while; a lookup then takes the bundle back.
 static void on_owned(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listing_end(op, err);
-    struct rt_bytes space = self->spaces[self->space - 1];
     size_t count = 0;
     if (err && err != RT_ENOTFOUND) return namespace_next(self);
     for (size_t k = 0; k < self->orphan_count; k++) {
@@ -127,10 +123,7 @@ static void on_owned(struct meta_record_op *op, rt_err err) {
     }
     self->orphan_count = count;
     if (!count || self->is_over) return namespace_next(self);
-    children_list(self, &self->lists,
-                  rt_arena_print(&self->lists, "/managed-ledgers/%.*s/persistent", (int)space.size,
-                                 (const char *)space.data),
-                  on_topics);
+    children_list(self, rt_arena_print(&self->lists, "%s/persistent", self->tree.path), on_topics);
 }
 
 static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
@@ -142,57 +135,31 @@ static void on_bundle_ranges(struct broker_bundle_ranges_wait *wait,
     for (size_t i = 0; i < self->orphan_count; i++) {
         if (!broker_bundle_at(space->bundles, i, &self->orphans[i])) return namespace_next(self);
     }
-    children_list(self, &self->lists, rt_arena_print(&self->lists, "/namespace/%s", space->name),
-                  on_owned);
+    children_list(self, rt_arena_print(&self->lists, "/namespace/%s", space->name), on_owned);
+}
+
+// NAMESPACES of all tenants
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct broker_adoption *self = listing_end(op, err);
+    broker_tree_walk_descend(&self->tree, op);
+    namespace_next(self);
 }
 
 static void namespace_next(struct broker_adoption *self) {
     rt_arena_clear(&self->lists);
     self->orphan = self->orphan_count = 0;
-    if (self->is_over || self->space == self->space_count) return round_end(self);
-    broker_bundle_ranges_get(&self->owners->bounds, self->spaces[self->space++], &self->wait);
-}
-
-// NAMESPACES of all tenants
-
-static void tenant_next(struct broker_adoption *self);
-
-static void on_namespaces(struct meta_record_op *op, rt_err err) {
-    struct broker_adoption *self = listing_end(op, err);
-    struct rt_bytes tenant = self->tenants[self->tenant - 1];
-    struct rt_bytes *spaces =
-        rt_arena_zero(&self->names, self->space_count + op->name_count + 1, sizeof(*spaces));
-    for (size_t i = 0; i < self->space_count; i++) spaces[i] = self->spaces[i];
-    for (size_t i = 0; i < op->name_count; i++)
-        spaces[self->space_count++] = rt_bytes_of(
-            rt_arena_print(&self->names, "%.*s/%.*s", (int)tenant.size, (const char *)tenant.data,
-                           (int)op->names[i].size, (const char *)op->names[i].data));
-    self->spaces = spaces;
-    tenant_next(self);
-}
-
-static void tenant_next(struct broker_adoption *self) {
-    if (self->is_over || self->tenant == self->tenant_count) return namespace_next(self);
-    struct rt_bytes tenant = self->tenants[self->tenant++];
-    children_list(self, &self->names,
-                  rt_arena_print(&self->names, "/managed-ledgers/%.*s", (int)tenant.size,
-                                 (const char *)tenant.data),
-                  on_namespaces);
-}
-
-static void on_tenants(struct meta_record_op *op, rt_err err) {
-    struct broker_adoption *self = listing_end(op, err);
-    self->tenants = op->names;
-    self->tenant_count = op->name_count;
-    tenant_next(self);
+    if (self->is_over || !broker_tree_walk_next(&self->tree)) return round_end(self);
+    if (self->tree.depth < NAMESPACE_DEPTH) return children_list(self, self->tree.path, on_listed);
+    self->space = self->tree.path + strlen(ROOT "/");
+    broker_bundle_ranges_get(&self->owners->bounds, rt_bytes_of(self->space), &self->wait);
 }
 
 static void round_fire(struct rt_timer *timer) {
     struct broker_adoption *self = rt_container_of(timer, struct broker_adoption, timer);
     self->is_busy = true;
-    self->tenant = self->tenant_count = self->space = self->space_count = 0;
-    self->spaces = NULL;
-    children_list(self, &self->names, "/managed-ledgers", on_tenants);
+    broker_tree_walk_begin(&self->tree, ROOT);
+    children_list(self, ROOT, on_listed);
 }
 
 // OPENING AND CLOSING

@@ -9,6 +9,7 @@
 #define GEMINGA_BROKER_CLUSTER_OWNERS_ADOPTION_H
 
 #include "broker/cluster/owners/owners.h"
+#include "broker/records/tree_walk.h"
 
 struct broker_adoption {
     struct broker_owners *owners;
@@ -16,12 +17,9 @@ struct broker_adoption {
     struct meta_record_op op;
     struct broker_bundle_ranges_wait wait;
     struct broker_ask ask;
-    struct rt_arena names;  // tenants and namespaces of the current round
-    const struct rt_bytes *tenants;
-    size_t tenant_count, tenant;
-    struct rt_bytes *spaces;  // "tenant/namespace"
-    size_t space_count, space;
-    struct rt_arena lists;  // for the namespace that is being checked
+    struct broker_tree_walk tree;  // over the tenants and their namespaces
+    const char *space;             // "tenant/namespace" that is being checked
+    struct rt_arena lists;         // for one tenant or namespace
     struct broker_range *orphans;
     size_t orphan_count, orphan;
     bool is_listing, is_busy, is_over;

@@ -3,6 +3,8 @@
 #include "broker/names/former_standby.h"
 #include "runtime/log.h"
 
+enum { NAMESPACE_DEPTH = 2 };
+
 static void namespace_next(struct former_standby *self);
 static void record_read(struct former_standby *self);
 
@@ -12,6 +14,7 @@ static struct former_standby *self_of(struct meta_record_op *op) {
 
 static void finish(struct former_standby *self, rt_err err) {
     self->is_busy = false;
+    broker_tree_walk_fini(&self->tree);
     self->done(self, err);
 }
 
@@ -30,8 +33,6 @@ static void namespace_end(struct former_standby *self, bool exists) {
         self->space->next = self->spaces;
         self->spaces = self->space;
     }
-    self->names++;
-    self->name_count--;
     namespace_next(self);
 }
 
@@ -60,69 +61,54 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         rt_log_error("broker",
                      "a standby record is damaged, so its namespace's topics are not loaded; "
                      "delete it with 'geminga zk delete', and restart the brokers path=%s",
-                     self->path);
+                     self->tree.path);
     else if (former_standby_end(record, self->now_ms, self->is_recovered))
         rt_json_print(record, &changed);
     space->rule = former_standby_rule_of(record);
     json_decref(record);
     if (!changed.size) return namespace_end(self, true);
-    meta_record_write(self->records, op, rt_bytes_of(self->path), rt_buf_bytes(&changed),
+    meta_record_write(self->records, op, rt_bytes_of(self->tree.path), rt_buf_bytes(&changed),
                       op->version, on_written);
     rt_buf_fini(&changed);
 }
 
 // The read syncs, since a broker of 0.4 may just have stored a promotion.
 static void record_read(struct former_standby *self) {
-    meta_record_follow(self->records, &self->op, rt_bytes_of(self->path), &self->arena, NULL,
+    meta_record_follow(self->records, &self->op, rt_bytes_of(self->tree.path), &self->arena, NULL,
                        on_read);
 }
 
 static void namespace_begin(struct former_standby *self) {
-    const char *name = rt_arena_print(&self->arena, "%.*s/%.*s", (int)self->tenants->size,
-                                      (const char *)self->tenants->data, (int)self->names->size,
-                                      (const char *)self->names->data);
+    const char *name = self->tree.path + strlen(BROKER_STANDBY_PATH "/");
     self->space = rt_arena_zero(&self->arena, 1, sizeof(*self->space));
-    self->space->name = rt_bytes_of(name);
-    self->path = rt_arena_print(&self->arena, BROKER_STANDBY_PATH "/%s", name);
+    self->space->name = rt_bytes_of(rt_arena_optional_text(&self->arena, name));
     record_read(self);
 }
 
 // THE WALK
 
-static void on_names(struct meta_record_op *op, rt_err err) {
+static void on_listed(struct meta_record_op *op, rt_err err) {
     struct former_standby *self = self_of(op);
     if (has_finished(self, err)) return;
-    self->names = op->names;
-    self->name_count = err ? 0 : op->name_count;
+    if (!err) broker_tree_walk_descend(&self->tree, op);
     namespace_next(self);
 }
 
-static void tenant_begin(struct former_standby *self) {
-    if (!self->tenant_count) return finish(self, RT_OK);
-    const char *path = rt_arena_print(&self->arena, BROKER_STANDBY_PATH "/%.*s",
-                                      (int)self->tenants->size, (const char *)self->tenants->data);
-    meta_record_list(self->records, &self->op, rt_bytes_of(path), &self->arena, NULL, on_names);
+static void children_list(struct former_standby *self) {
+    meta_record_list(self->records, &self->op, rt_bytes_of(self->tree.path), &self->arena, NULL,
+                     on_listed);
 }
 
 static void namespace_next(struct former_standby *self) {
-    if (self->name_count) return namespace_begin(self);
-    self->tenants++;
-    self->tenant_count--;
-    tenant_begin(self);
-}
-
-static void on_tenants(struct meta_record_op *op, rt_err err) {
-    struct former_standby *self = self_of(op);
-    if (has_finished(self, err)) return;
-    self->tenants = op->names;
-    self->tenant_count = err ? 0 : op->name_count;
-    tenant_begin(self);
+    if (!broker_tree_walk_next(&self->tree)) return finish(self, RT_OK);
+    if (self->tree.depth == NAMESPACE_DEPTH) return namespace_begin(self);
+    children_list(self);
 }
 
 void former_standby_begin(struct former_standby *self) {
     self->is_busy = true;
-    meta_record_list(self->records, &self->op, RT_BYTES_LITERAL(BROKER_STANDBY_PATH), &self->arena,
-                     NULL, on_tenants);
+    broker_tree_walk_begin(&self->tree, BROKER_STANDBY_PATH);
+    children_list(self);
 }
 
 bool former_standby_cancel(struct former_standby *self) {

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_FEATURES_FORMER_STANDBY_NAMESPACES_H
 
 #include "broker/features/former_standby/record.h"
+#include "broker/records/tree_walk.h"
 #include "meta/client/records.h"
 
 struct broker_topics;
@@ -27,9 +28,7 @@ struct former_standby {
 
     struct meta_record_op op;  // private from here
     struct rt_arena arena;
-    const struct rt_bytes *tenants, *names;  // the first of each is being visited
-    size_t tenant_count, name_count;
-    const char *path;
+    struct broker_tree_walk tree;
     struct former_standby_space *space;
     bool is_busy, is_canceled;
 };

@@ -7,7 +7,8 @@
 
 #define SIDE_LOGS_ROOT "/side-logs"
 
-enum { NAMESPACE_DEPTH = 2 };
+// Below the root: a tenant, the cluster of a v1 name, a namespace, a log.
+enum { NAMESPACE_DEPTH = 2, DEPTH_MAX = 4 };
 
 static void record_next(struct broker_orphans *self);
 
@@ -16,19 +17,20 @@ static struct broker_orphans *orphans_of(struct meta_record_op *op) {
 }
 
 static int64_t path_hash(const struct broker_orphan_side_logs *sweep) {
-    return (int64_t)rt_siphash(0, 0, rt_bytes_of(sweep->path));
+    return (int64_t)rt_siphash(0, 0, rt_bytes_of(sweep->tree.path));
 }
 
 // Returns the colon in front of the id, or NULL for a folder.
 static const char *id_find(const struct broker_orphan_side_logs *sweep) {
-    return sweep->depth > NAMESPACE_DEPTH ? strchr(strrchr(sweep->path, '/'), ':') : NULL;
+    return sweep->tree.depth > NAMESPACE_DEPTH ? strchr(strrchr(sweep->tree.path, '/'), ':') : NULL;
 }
 
 // THE EVIDENCE
 
 static void on_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
-    if (!err) rt_log_info("orphans", "deleted an orphaned record record=%s", self->side_logs.path);
+    if (!err)
+        rt_log_info("orphans", "deleted an orphaned record record=%s", self->side_logs.tree.path);
     record_next(self);
 }
 
@@ -51,13 +53,13 @@ static void on_owner_read(struct meta_record_op *op, rt_err err) {
         (err ? err != RT_ENOTFOUND : !colon || topic_uses_side_log(self, colon + 1)))
         return record_next(self);
     if (!broker_suspects_add(&sweep->suspects, path_hash(sweep))) return record_next(self);
-    meta_record_delete(self->context->records, op, rt_bytes_of(sweep->path), -1, on_deleted);
+    meta_record_delete(self->context->records, op, rt_bytes_of(sweep->tree.path), -1, on_deleted);
 }
 
 // Reads the record of the log's topic, or the folder of the namespace's topics.
 static void owner_read(struct broker_orphans *self) {
     const struct broker_orphan_side_logs *sweep = &self->side_logs;
-    const char *space = sweep->path + strlen(SIDE_LOGS_ROOT), *topic = strrchr(space, '/');
+    const char *space = sweep->tree.path + strlen(SIDE_LOGS_ROOT), *topic = strrchr(space, '/');
     const char *colon = id_find(sweep);
     const char *path =
         colon ? rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "%.*s/persistent%.*s",
@@ -73,47 +75,32 @@ static void owner_read(struct broker_orphans *self) {
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
-    struct broker_orphan_side_logs *sweep = &self->side_logs;
-    struct broker_orphan_folder *folder = &sweep->folders[sweep->depth];
-    if (!err && op->name_count) {
-        folder->path = rt_arena_text(&folder->arena, rt_bytes_of(sweep->path));
-        folder->left = (struct broker_orphan_names){op->names, op->name_count};
-        sweep->depth++;
-        return record_next(self);
-    }
-    rt_arena_fini(&folder->arena);
-    if (err || self->closed || sweep->depth < NAMESPACE_DEPTH) return record_next(self);
-    owner_read(self);
+    struct broker_tree_walk *tree = &self->side_logs.tree;
+    if (err || self->closed) return record_next(self);
+    if (!op->name_count && tree->depth >= NAMESPACE_DEPTH) return owner_read(self);
+    broker_tree_walk_descend(tree, op);
+    record_next(self);
 }
 
 static void folder_list(struct broker_orphans *self) {
-    struct broker_orphan_side_logs *sweep = &self->side_logs;
-    sweep->folders[sweep->depth] = (struct broker_orphan_folder){0};
-    meta_record_list(self->context->records, &self->record, rt_bytes_of(sweep->path),
-                     &sweep->folders[sweep->depth].arena, NULL, on_listed);
+    meta_record_list(self->context->records, &self->record, rt_bytes_of(self->side_logs.tree.path),
+                     &self->arena, NULL, on_listed);
 }
 
 static void record_next(struct broker_orphans *self) {
     struct broker_orphan_side_logs *sweep = &self->side_logs;
-    while (sweep->depth) {
-        struct broker_orphan_folder *folder = &sweep->folders[sweep->depth - 1];
-        if (self->closed || !folder->left.count) {
-            rt_arena_fini(&folder->arena);
-            sweep->depth--;
-            continue;
-        }
-        rt_arena_clear(&self->arena);
-        sweep->path =
-            broker_orphan_path_pop(&self->arena, rt_bytes_of(folder->path), &folder->left);
+    rt_arena_clear(&self->arena);
+    while (!self->closed && broker_tree_walk_next(&sweep->tree)) {
         if (id_find(sweep)) return owner_read(self);
-        if (sweep->depth < BROKER_ORPHANS_DEPTH) return folder_list(self);
+        if (sweep->tree.depth < DEPTH_MAX) return folder_list(self);
     }
+    broker_tree_walk_fini(&sweep->tree);
     broker_suspects_end_sweep(&sweep->suspects);
     self->swept(self);
 }
 
 void broker_orphan_side_logs_sweep(struct broker_orphans *self) {
-    self->side_logs.path = SIDE_LOGS_ROOT;
+    broker_tree_walk_begin(&self->side_logs.tree, SIDE_LOGS_ROOT);
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     folder_list(self);
 }

@@ -19,6 +19,7 @@ static const struct {
 } folders[] = {{BROKER_TOPICS_ROOT, "/persistent"}, {BROKER_TOPICS_ROOT, ""}, {"/namespace", ""}};
 
 enum { ROOTS = sizeof(roots) / sizeof(roots[0]), FOLDERS = sizeof(folders) / sizeof(folders[0]) };
+enum { NAMESPACE_DEPTH = 2 };
 
 static void namespace_next(struct broker_orphans *self);
 static void record_delete(struct broker_orphans *self);
@@ -96,39 +97,26 @@ static void policies_check(struct broker_orphans *self) {
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
-    struct broker_orphan_spaces *sweep = &self->spaces;
-    if (!err)
-        *(sweep->tenant_path ? &sweep->names : &sweep->tenants) =
-            (struct broker_orphan_names){op->names, op->name_count};
+    if (!err) broker_tree_walk_descend(&self->spaces.tree, op);
     namespace_next(self);
-}
-
-static void folder_list(struct broker_orphans *self, const char *path) {
-    meta_record_list(self->context->records, &self->record, rt_bytes_of(path),
-                     &self->spaces.listing, NULL, on_listed);
 }
 
 static void namespace_next(struct broker_orphans *self) {
     struct broker_orphan_spaces *sweep = &self->spaces;
+    struct broker_tree_walk *tree = &sweep->tree;
+    const bool has_next = broker_tree_walk_next(tree);
     rt_arena_clear(&self->arena);
-    if (self->closed || (!sweep->names.count && !sweep->tenants.count && sweep->root == ROOTS)) {
-        rt_arena_fini(&sweep->listing);
+    if (self->closed || (!has_next && sweep->root == ROOTS)) {
+        broker_tree_walk_fini(tree);
         broker_suspects_end_sweep(&sweep->suspects);
         return self->swept(self);
     }
-    if (sweep->names.count) {
-        const char *tenant = strrchr(sweep->tenant_path, '/');
-        sweep->space = broker_orphan_path_pop(&self->arena, rt_bytes_of(tenant), &sweep->names);
-        return policies_check(self);
-    }
-    if (sweep->tenants.count) {
-        sweep->tenant_path = broker_orphan_path_pop(
-            &sweep->listing, rt_bytes_of(roots[sweep->root - 1]), &sweep->tenants);
-        return folder_list(self, sweep->tenant_path);
-    }
-    rt_arena_clear(&sweep->listing);
-    sweep->tenant_path = NULL;
-    folder_list(self, roots[sweep->root++]);
+    if (!has_next) broker_tree_walk_begin(tree, roots[sweep->root++]);
+    if (tree->depth < NAMESPACE_DEPTH)
+        return meta_record_list(self->context->records, &self->record, rt_bytes_of(tree->path),
+                                &self->arena, NULL, on_listed);
+    sweep->space = tree->path + strlen(roots[sweep->root - 1]);
+    policies_check(self);
 }
 
 void broker_orphan_spaces_sweep(struct broker_orphans *self) {

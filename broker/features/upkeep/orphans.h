@@ -45,6 +45,7 @@
 #define GEMINGA_BROKER_FEATURES_UPKEEP_ORPHANS_H
 
 #include "broker/features/upkeep/suspects.h"
+#include "broker/records/tree_walk.h"
 #include "broker/storage/log/kept/guard.h"
 #include "broker/storage/log/managed.h"
 #include "broker/storage/log/origin.h"
@@ -52,7 +53,6 @@
 #include "broker/topic/ordinal_set.h"
 
 enum { BROKER_ORPHANS_PAGE = 256, BROKER_STORE_ID_SIZE = 48 };
-enum { BROKER_ORPHANS_DEPTH = 4 };  // the root, a tenant, the cluster of a v1 name, a namespace
 
 struct broker_orphan_names {
     const struct rt_bytes *items;
@@ -131,22 +131,15 @@ struct broker_orphans {
     } pages;
 
     struct broker_orphan_side_logs {
-        struct broker_orphan_folder {
-            struct rt_arena arena;
-            const char *path;
-            struct broker_orphan_names left;
-        } folders[BROKER_ORPHANS_DEPTH];  // above `path`
-        unsigned depth;
-        const char *path;
+        struct broker_tree_walk tree;
         struct broker_suspects suspects;  // hashes of paths
     } side_logs;
 
     struct broker_orphan_spaces {
-        struct rt_arena listing;
-        struct broker_orphan_names tenants, names;  // that are left
-        size_t root, record;                        // indexes of the tables in orphan_spaces.c
-        const char *tenant_path, *space;            // space: "/TENANT/NAMESPACE"
-        struct broker_suspects suspects;            // hashes of `space`
+        struct broker_tree_walk tree;
+        size_t root, record;              // indexes of the tables in orphan_spaces.c
+        const char *space;                // "/TENANT/NAMESPACE"
+        struct broker_suspects suspects;  // hashes of `space`
     } spaces;
 };
 

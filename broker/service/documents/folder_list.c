@@ -1,19 +1,20 @@
+#include "broker/records/tree_walk.h"
 #include "broker/service/documents/folder.h"
-#include "meta/client/records.h"
+
+enum { NAMESPACE_DEPTH = 2 };
 
 struct folder_search {
     struct broker_folder_list *list;  // NULL: abandoned
     struct broker_service *service;
     struct meta_record_op op;
     struct rt_arena arena;
-    const struct rt_bytes *tenants;
-    size_t tenants_left;
-    const char *tenant;  // that is being listed; NULL: the tenants themselves are
+    struct broker_tree_walk tree;
 };
 
 static void search_end(struct folder_search *search, rt_err err) {
     struct broker_service *service = search->service;
     struct broker_folder_list *list = search->list;
+    broker_tree_walk_fini(&search->tree);
     rt_arena_fini(&search->arena);
     rt_free(search);
     if (list) {
@@ -25,22 +26,17 @@ static void search_end(struct folder_search *search, rt_err err) {
 
 static void on_names(struct meta_record_op *op, rt_err err) {
     struct folder_search *search = rt_container_of(op, struct folder_search, op);
-    size_t count = err ? 0 : op->name_count;
+    struct broker_tree_walk *tree = &search->tree;
     if (!search->list || (err && err != RT_ENOTFOUND)) return search_end(search, err);
-    if (!search->tenant) {
-        search->tenants = op->names;
-        search->tenants_left = count;
+    if (!err) broker_tree_walk_descend(tree, op);
+    while (broker_tree_walk_next(tree)) {
+        if (tree->depth < NAMESPACE_DEPTH)
+            return meta_record_list(broker_service_records(search->service), op,
+                                    rt_bytes_of(tree->path), &search->arena, NULL, on_names);
+        search->list->found(search->list,
+                            rt_bytes_of(tree->path + strlen(BROKER_FOLDERS_PATH "/")));
     }
-    for (size_t i = 0; search->tenant && i < count; i++) {
-        const char *space = rt_arena_print(&search->arena, "%s/%.*s", search->tenant,
-                                           (int)op->names[i].size, (const char *)op->names[i].data);
-        search->list->found(search->list, rt_bytes_of(space));
-    }
-    if (!search->tenants_left) return search_end(search, RT_OK);
-    search->tenant = rt_arena_text(&search->arena, search->tenants[--search->tenants_left]);
-    const char *path = rt_arena_print(&search->arena, BROKER_FOLDERS_PATH "/%s", search->tenant);
-    meta_record_list(broker_service_records(search->service), op, rt_bytes_of(path), &search->arena,
-                     NULL, on_names);
+    search_end(search, RT_OK);
 }
 
 void broker_folder_list_start(struct broker_folder_list *list, struct broker_service *service) {
@@ -48,6 +44,7 @@ void broker_folder_list_start(struct broker_folder_list *list, struct broker_ser
     search->list = list;
     search->service = service;
     broker_service_ref(service);
+    broker_tree_walk_begin(&search->tree, BROKER_FOLDERS_PATH);
     meta_record_list(broker_service_records(service), &search->op,
                      RT_BYTES_LITERAL(BROKER_FOLDERS_PATH), &search->arena, NULL, on_names);
 }

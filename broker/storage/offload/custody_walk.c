@@ -2,11 +2,12 @@
 
 #include <string.h>
 
+#include "broker/records/tree_walk.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody_internal.h"
 #include "broker/storage/offload/routes.h"
-#include "runtime/json/json.h"
 #include "runtime/backoff.h"
+#include "runtime/json/json.h"
 
 #define ROOT "/managed-ledgers"
 #define DOMAIN "/persistent"
@@ -36,19 +37,10 @@ void offload_custody_follow_rows(struct offload_storage *storage,
 
 // THE WALK
 
-struct folder {
-    struct rt_arena arena;
-    const char *path;
-    const struct rt_bytes *names;
-    size_t left;
-};
-
 struct walk {
     struct offload_storage *storage;
-    struct folder folders[DEPTH];  // above `path`
-    unsigned depth;
-    struct rt_arena arena;  // for one step
-    const char *path;
+    struct broker_tree_walk tree;
+    struct rt_arena arena;                    // for one step
     const struct offload_settings *settings;  // of the namespace whose topics are being read
     struct meta_record_op op;
     void (*step)(struct walk *self);  // the one that is under way, or is to be repeated
@@ -60,7 +52,7 @@ static void walk_end(struct walk *self) {
     struct offload_storage *storage = self->storage;
     rt_timer_cancel(&self->retry);
     rt_list_remove(&self->leftover.link);
-    for (unsigned i = 0; i < DEPTH; i++) rt_arena_fini(&self->folders[i].arena);
+    broker_tree_walk_fini(&self->tree);
     rt_arena_fini(&self->arena);
     rt_free(self);
     offload_storage_drop(storage);
@@ -97,31 +89,26 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
 
 static void topic_read(struct walk *self) {
     self->step = topic_read;
-    meta_record_read(self->storage->records, &self->op, rt_bytes_of(self->path), &self->arena, NULL,
-                     on_topic);
+    meta_record_read(self->storage->records, &self->op, rt_bytes_of(self->tree.path), &self->arena,
+                     NULL, on_topic);
 }
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct walk *self = rt_container_of(op, struct walk, op);
     if (!continue_or_retry(self, err)) return;
-    struct folder *folder = &self->folders[self->depth++];
-    folder->path = rt_arena_optional_text(&folder->arena, self->path);
-    folder->names = op->names;
-    folder->left = err ? 0 : op->name_count;
+    if (!err) broker_tree_walk_descend(&self->tree, op);
     next_path_visit(self);
 }
 
 static void folder_list(struct walk *self) {
-    struct rt_arena *arena = &self->folders[self->depth].arena;
     self->step = folder_list;
-    rt_arena_clear(arena);
-    meta_record_list(self->storage->records, &self->op, rt_bytes_of(self->path), arena, NULL,
-                     on_listed);
+    meta_record_list(self->storage->records, &self->op, rt_bytes_of(self->tree.path), &self->arena,
+                     NULL, on_listed);
 }
 
 static void on_policies(struct meta_record_op *op, rt_err err) {
     struct walk *self = rt_container_of(op, struct walk, op);
-    const char *tenant = self->path + strlen(ROOT "/");
+    const char *tenant = self->tree.path + strlen(ROOT "/");
     json_t *record = NULL;
     if (!continue_or_retry(self, err)) return;
     if (err || rt_json_parse(op->data, &record, NULL)) record = NULL;
@@ -133,7 +120,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
 }
 
 static void policies_read(struct walk *self) {
-    const char *space = self->path + strlen(ROOT);
+    const char *space = self->tree.path + strlen(ROOT);
     const char *path = rt_arena_print(&self->arena, "/admin/policies%.*s",
                                       (int)(strlen(space) - strlen(DOMAIN)), space);
     self->step = policies_read;
@@ -142,16 +129,12 @@ static void policies_read(struct walk *self) {
 }
 
 static void next_path_visit(struct walk *self) {
-    while (self->depth && !self->folders[self->depth - 1].left) self->depth--;
-    if (!self->depth) return walk_end(self);
-    struct folder *folder = &self->folders[self->depth - 1];
-    const struct rt_bytes name = folder->names[--folder->left];
+    struct broker_tree_walk *tree = &self->tree;
     rt_arena_clear(&self->arena);
-    self->path = rt_arena_print(&self->arena, "%s/%.*s", folder->path, (int)name.size,
-                                (const char *)name.data);
-    if (self->depth == DEPTH || broker_record_is_topic(rt_bytes_of(self->path)))
+    if (!broker_tree_walk_next(tree)) return walk_end(self);
+    if (tree->depth == DEPTH || broker_record_is_topic(rt_bytes_of(tree->path)))
         return topic_read(self);
-    if (self->depth > 2 && strcmp(strrchr(self->path, '/'), DOMAIN) == 0)
+    if (tree->depth > 2 && strcmp(strrchr(tree->path, '/'), DOMAIN) == 0)
         return policies_read(self);
     folder_list(self);
 }
@@ -179,7 +162,8 @@ static void on_storage_closing(struct offload_leftover *leftover) {
 
 void offload_custody_walk(struct offload_storage *storage) {
     struct walk *self = RT_NEW(struct walk);
-    *self = (struct walk){.storage = storage, .path = ROOT, .leftover.stop = on_storage_closing};
+    *self = (struct walk){.storage = storage, .leftover.stop = on_storage_closing};
+    broker_tree_walk_begin(&self->tree, ROOT);
     rt_timer_init(&self->retry, storage->loop, retry_fire, "offload.custody_walk");
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
     offload_storage_hold(storage);
