@@ -17,13 +17,13 @@ void standby_change_write(struct rt_buf *out, const struct standby_change *chang
     struct rt_writer w = rt_writer_into(out);
     if (change->kind == STANDBY_NODE) return backup_record_write(&w, &change->node);
     rt_write_u8(&w, (uint8_t)change->kind);
-    if (change->kind == STANDBY_NODE_GONE) return backup_write_sized(&w, change->node.path);
+    if (change->kind == STANDBY_NODE_GONE) return broker_sized_write(&w, change->node.path);
     rt_write_varint(&w, (uint64_t)change->end.id);
     if (change->kind == STANDBY_LEDGER_GONE) return;
     rt_write_varint(&w, (uint64_t)(change->end.last_entry + 1));
     rt_write_varint(&w, (uint64_t)change->end.length);
     rt_write_u8(&w, change->is_closed);
-    backup_write_sized(&w, change->node.data);
+    broker_sized_write(&w, change->node.data);
 }
 
 static struct standby_change change_of(enum standby_change_kind kind) {
@@ -68,14 +68,14 @@ bool standby_change_read(struct rt_reader *r, struct rt_arena *arena,
     if (kind == STANDBY_NODE) return backup_record_read(r, arena, &change->node);
     *r = behind_kind;
     if (kind == STANDBY_NODE_GONE)
-        change->node.path = backup_read_sized(r);
+        change->node.path = broker_sized_read(r);
     else
         change->end.id = number_read(r);
     if (kind == STANDBY_LEDGER) {
         change->end.last_entry = number_read(r) - 1;
         change->end.length = number_read(r);
         change->is_closed = backup_read_up_to(r, 1);
-        change->node.data = backup_read_sized(r);
+        change->node.data = broker_sized_read(r);
     }
     return !rt_reader_failed(r);
 }
@@ -89,7 +89,7 @@ void standby_head_write(struct rt_buf *out, const struct standby_head *head) {
     struct rt_writer w = rt_writer_into(out);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         rt_write_varint(&w, (uint64_t)numbers[i]);
-    backup_write_sized(&w, rt_bytes_of(cut->instance));
+    broker_sized_write(&w, rt_bytes_of(cut->instance));
 }
 
 void standby_head_read(struct rt_reader *r, struct standby_head *head) {
@@ -101,7 +101,7 @@ void standby_head_read(struct rt_reader *r, struct standby_head *head) {
     cut->zxid = number_read(r);
     cut->next_ledger = number_read(r);
     cut->holds_custody = backup_read_up_to(r, 1);
-    const struct rt_bytes instance = backup_read_sized(r);
+    const struct rt_bytes instance = broker_sized_read(r);
     if (instance.size >= sizeof(cut->instance) || !cut->number) return rt_reader_fail(r);
     if (instance.size) memcpy(cut->instance, instance.data, instance.size);
 }

@@ -255,7 +255,7 @@ static rt_err share_parse(struct share *share, struct rt_reader *r) {
     const struct backup_piece piece = {.entries = (uint32_t)backup_read_up_to(
                                            r, lacking < INT32_MAX ? (uint64_t)lacking : INT32_MAX),
                                        .first_entry = copy->written.last_entry + 1};
-    const struct rt_bytes bytes = backup_read_sized(r);
+    const struct rt_bytes bytes = broker_sized_read(r);
     if (rt_reader_failed(r) || !piece.entries ||
         backup_piece_open(bytes, copy->target.id, &piece, &share->reader) ||
         share->reader.length != copy->written.length)

@@ -34,7 +34,7 @@ static void batch_end(struct batch *self) {
         if (!self->err) {
             backup_piece_end(&range->piece);
             rt_write_varint(&w, range->piece.entries);
-            backup_write_sized(&w, rt_buf_bytes(&range->piece.bytes));
+            broker_sized_write(&w, rt_buf_bytes(&range->piece.bytes));
         }
         rt_buf_fini(&range->piece.bytes);
         ledger_free(range->ledger);

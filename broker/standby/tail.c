@@ -277,7 +277,7 @@ void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *requ
     struct rt_reader r = rt_reader_over(rt_http_body(request));
     const int64_t id = (int64_t)backup_read_up_to(&r, INT64_MAX);
     const int64_t first = (int64_t)backup_read_up_to(&r, INT64_MAX / 2);
-    const struct rt_bytes name = backup_read_sized(&r);
+    const struct rt_bytes name = broker_sized_read(&r);
     char path[PROTO_LEDGER_PATH_SIZE];
     if (!standby_export_admit(pair, request)) return;
     if (!rt_reader_done(&r) || !name.size)

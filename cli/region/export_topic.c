@@ -201,7 +201,7 @@ static void ledger_scan(struct topic *self, struct span span) {
         struct rt_writer w = rt_writer_into(&request);
         rt_write_varint(&w, (uint64_t)span.ledger);
         rt_write_varint(&w, (uint64_t)self->at.entry);
-        backup_write_sized(&w, rt_bytes_of(self->managed));
+        broker_sized_write(&w, rt_bytes_of(self->managed));
         problem = export_request(self->export, "tail", rt_buf_bytes(&request));
         if (!problem) problem = reply_process(self, span, &end, &unreadable);
     }

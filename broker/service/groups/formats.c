@@ -4,15 +4,6 @@ enum { VERSION = 1 };
 
 static const char section_letters[COORD_SECTIONS + 1] = "opufe012";
 
-void coord_stored_text_write(struct rt_writer *writer, struct rt_bytes text) {
-    rt_write_varint(writer, text.size);
-    rt_write_bytes(writer, text);
-}
-
-struct rt_bytes coord_stored_text_read(struct rt_reader *reader) {
-    return rt_read_bytes(reader, rt_read_varint(reader));
-}
-
 // KEYS
 
 static bool split_at_space(struct rt_bytes bytes, struct rt_bytes *before, struct rt_bytes *after) {
@@ -89,11 +80,11 @@ void coord_offset_value_encode(const struct coord_offset *offset, enum coord_sec
     rt_write_be32(&writer, (uint32_t)offset->leader_epoch);
     rt_write_be64(&writer, offset->committed_ms);
     rt_write_be64(&writer, offset->order);
-    coord_stored_text_write(&writer, offset->metadata);
+    broker_sized_write(&writer, offset->metadata);
     if (section != COORD_SECTION_PENDING) return;
     rt_write_be64(&writer, (uint64_t)offset->producer_id);
     rt_write_be16(&writer, (uint16_t)offset->producer_epoch);
-    coord_stored_text_write(&writer, offset->transactional_id);
+    broker_sized_write(&writer, offset->transactional_id);
 }
 
 void coord_offset_name_decode(struct rt_bytes name, struct coord_offset *offset) {
@@ -112,13 +103,13 @@ bool coord_offset_decode(enum coord_section section, struct rt_bytes name, struc
     offset->leader_epoch = (int32_t)rt_read_be32(&reader);
     offset->committed_ms = rt_read_be64(&reader);
     offset->order = rt_read_be64(&reader);
-    offset->metadata = coord_stored_text_read(&reader);
+    offset->metadata = broker_sized_read(&reader);
     if (section == COORD_SECTION_PENDING) {
         offset->txn.most = rt_read_be64(&key);
         offset->txn.least = rt_read_be64(&key);
         offset->producer_id = (int64_t)rt_read_be64(&reader);
         offset->producer_epoch = (int16_t)rt_read_be16(&reader);
-        offset->transactional_id = coord_stored_text_read(&reader);
+        offset->transactional_id = broker_sized_read(&reader);
     }
     coord_offset_name_decode(rt_read_rest(&key), offset);
     return rt_reader_done(&reader) && offset->topic.size && offset->partition >= 0;

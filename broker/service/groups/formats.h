@@ -22,6 +22,7 @@
 
 #include "broker/service/groups/group.h"
 #include "broker/types/messaging.h"
+#include "broker/types/sized_field.h"
 
 #define COORD_PROBES_CONFIG "geminga.probes"  // clients do not see it, and it ends with its group
 
@@ -66,8 +67,5 @@ bool coord_offset_decode(enum coord_section section, struct rt_bytes name, struc
 
 void coord_emptiness_encode(uint64_t since_ms, struct rt_buf *out);
 bool coord_emptiness_decode(struct rt_bytes value, uint64_t *since_ms);
-
-void coord_stored_text_write(struct rt_writer *writer, struct rt_bytes text);
-struct rt_bytes coord_stored_text_read(struct rt_reader *reader);
 
 #endif

@@ -222,7 +222,7 @@ static void shared_topics_add(struct coord_probing *self) {
 
 static void target_write(const struct coord_probing *self, const struct target *target,
                          struct rt_writer *writer) {
-    coord_stored_text_write(writer, keys_of(self)[target->topic].name);
+    broker_sized_write(writer, keys_of(self)[target->topic].name);
     rt_write_be32(writer, target->partition);
     rt_write_be32(writer, target->client.id);
     rt_write_be32(writer, target->client.host);
@@ -283,7 +283,7 @@ static size_t targets_find(struct coord_group *group) {
 static void targets_load(struct coord_group *group) {
     struct rt_reader reader = rt_reader_over(coord_group_config(group, COORD_PROBES_CONFIG));
     while (!rt_reader_done(&reader)) {
-        const struct rt_bytes topic = coord_stored_text_read(&reader);
+        const struct rt_bytes topic = broker_sized_read(&reader);
         struct target target = {.partition = rt_read_be32(&reader)};
         target.client.id = rt_read_be32(&reader);
         target.client.host = rt_read_be32(&reader);

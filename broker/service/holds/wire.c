@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "broker/service/holds/holds.h"
+#include "broker/types/sized_field.h"
 #include "proto/mqtt/names.h"
 
 enum { STARTS_AT_POSITION = 1, IS_LEAVING = 2, DELAYS_END = 4 };
@@ -28,13 +29,8 @@ static struct proto_ml_position position_read(struct rt_reader *r) {
     return (struct proto_ml_position){ledger, entry};
 }
 
-static void name_part_write(struct rt_writer *w, struct rt_bytes text) {
-    rt_write_varint(w, text.size);
-    rt_write_bytes(w, text);
-}
-
 static struct rt_bytes name_part_read(struct rt_reader *r) {
-    const struct rt_bytes text = rt_read_bytes(r, rt_read_varint(r));
+    const struct rt_bytes text = broker_sized_read(r);
     if (text.size > NAME_PART_MAX || !proto_mqtt_filter_is_valid(text)) rt_reader_fail(r);
     return text;
 }
@@ -44,14 +40,14 @@ void broker_hold_report_encode(const struct broker_hold_report *report, struct r
     rt_write_u8(&w, (uint8_t)((report->starts_at_position ? STARTS_AT_POSITION : 0) |
                               (report->is_leaving ? IS_LEAVING : 0) |
                               (report->delays_end ? DELAYS_END : 0) | HAS_TICKET));
-    name_part_write(&w, report->name);
+    broker_sized_write(&w, report->name);
     rt_write_varint(&w, report->holder);
     rt_write_varint(&w, report->holders);
     position_write(&w, report->position);
     rt_write_varint(&w, report->dependent_count);
     for (size_t i = 0; i < report->dependent_count; i++) {
         rt_write_varint(&w, report->dependents[i].number);
-        name_part_write(&w, report->dependents[i].tail);
+        broker_sized_write(&w, report->dependents[i].tail);
         rt_write_u8(&w, report->dependents[i].starts_at_end);
     }
     rt_write_varint(&w, report->dependent_limit);

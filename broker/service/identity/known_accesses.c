@@ -1,5 +1,6 @@
 #include "broker/service/identity/known_accesses.h"
 
+#include "broker/types/sized_field.h"
 #include "runtime/hash.h"
 
 enum {
@@ -25,10 +26,8 @@ bool broker_access_is_known(struct broker_known_accesses *all, const struct brok
     rt_write_u8(&writer, (uint8_t)access->query.resource);
     rt_write_u8(&writer, (uint8_t)access->query.operation);
     rt_write_u8(&writer, (uint8_t)access->query.or_cluster);
-    rt_write_varint(&writer, access->query.name.size);
-    rt_write_bytes(&writer, access->query.name);
-    rt_write_varint(&writer, object.size);
-    rt_write_bytes(&writer, object);
+    broker_sized_write(&writer, access->query.name);
+    broker_sized_write(&writer, object);
     rt_write_bytes(&writer, access->subscription);
     HASH_FIND(hh, all->items, all->key.data, all->key.size, known);
     return known != NULL;

@@ -3,15 +3,6 @@
 #define CALL_MAGIC RT_BYTES_LITERAL("geminga.call")
 #define ANSWER_MAGIC RT_BYTES_LITERAL("geminga.answer")
 
-void broker_sized_write(struct rt_writer *w, struct rt_bytes bytes) {
-    rt_write_varint(w, bytes.size);
-    rt_write_bytes(w, bytes);
-}
-
-struct rt_bytes broker_sized_read(struct rt_reader *r) {
-    return rt_read_bytes(r, rt_read_varint(r));
-}
-
 void broker_remote_call_encode(const struct broker_remote_call *call, struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);
     rt_write_bytes(&w, CALL_MAGIC);

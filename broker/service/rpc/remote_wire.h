@@ -4,10 +4,7 @@
 #define GEMINGA_BROKER_SERVICE_RPC_REMOTE_WIRE_H
 
 #include "broker/service/rpc/remote.h"
-
-// A varint with the size, then the bytes. Handlers use these for their own fields, too.
-void broker_sized_write(struct rt_writer *w, struct rt_bytes bytes);
-struct rt_bytes broker_sized_read(struct rt_reader *r);
+#include "broker/types/sized_field.h"
 
 // Decoded values borrow from `bytes` and the arena.
 void broker_remote_call_encode(const struct broker_remote_call *call, struct rt_buf *out);

@@ -5,15 +5,6 @@
 #include "runtime/codec.h"
 #include "runtime/digest/crc32c.h"
 
-void backup_write_sized(struct rt_writer *w, struct rt_bytes bytes) {
-    rt_write_varint(w, bytes.size);
-    rt_write_bytes(w, bytes);
-}
-
-struct rt_bytes backup_read_sized(struct rt_reader *r) {
-    return rt_read_bytes(r, (size_t)backup_read_up_to(r, SIZE_MAX));
-}
-
 uint64_t backup_read_up_to(struct rt_reader *r, uint64_t max) {
     uint64_t value = rt_read_varint(r);
     if (value <= max) return value;

@@ -2,11 +2,9 @@
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_FIELDS_H
 #define GEMINGA_BROKER_STORAGE_BACKUP_FIELDS_H
 
+#include "broker/types/sized_field.h"
 #include "runtime/bytes.h"
 
-// A size as a varint, followed by that many bytes.
-void backup_write_sized(struct rt_writer *w, struct rt_bytes bytes);
-struct rt_bytes backup_read_sized(struct rt_reader *r);
 // A varint. The reader fails if it is above `max`.
 uint64_t backup_read_up_to(struct rt_reader *r, uint64_t max);
 

@@ -46,7 +46,7 @@ static void body_write(const struct backup_manifest *manifest, struct rt_writer 
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         rt_write_varint(w, numbers[i]);
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-        backup_write_sized(w, rt_bytes_of(texts[i] ? texts[i] : ""));
+        broker_sized_write(w, rt_bytes_of(texts[i] ? texts[i] : ""));
     rt_write_varint(w, manifest->ledger_count);
     for (size_t i = 0; i < manifest->ledger_count; i++) {
         const struct backup_ledger *ledger = &manifest->ledgers[i];
@@ -96,7 +96,7 @@ static bool body_read(struct rt_bytes body, unsigned version, struct rt_arena *a
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         *numbers[i] = backup_read_up_to(&r, INT64_MAX);
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-        *texts[i] = rt_arena_text(arena, backup_read_sized(&r));
+        *texts[i] = rt_arena_text(arena, broker_sized_read(&r));
     size_t count = (size_t)backup_read_up_to(&r, rt_reader_left(&r) / LISTED_LEDGER_SIZE_MIN);
     struct backup_ledger *ledgers = rt_arena_zero(arena, count + 1, sizeof(*ledgers));
     int64_t id = 0;

@@ -21,7 +21,7 @@ void backup_piece_begin(struct backup_piece_writer *writer, int64_t ledger, int6
 
 bool backup_piece_add(struct backup_piece_writer *writer, struct rt_bytes payload) {
     struct rt_writer w = rt_writer_into(&writer->bytes);
-    backup_write_sized(&w, payload);
+    broker_sized_write(&w, payload);
     writer->entries++;
     return writer->bytes.size >= BACKUP_PIECE_BYTES;
 }
@@ -65,14 +65,14 @@ rt_err backup_piece_open(struct rt_bytes bytes, int64_t ledger, const struct bac
     reader->length = (int64_t)backup_read_up_to(&r, NUMBER_MAX);
     reader->rest = r;
     uint32_t entries = 0;
-    for (; rt_reader_left(&r); entries++) backup_read_sized(&r);
+    for (; rt_reader_left(&r); entries++) broker_sized_read(&r);
     bool is_asked = reader->entry == piece->first_entry && entries == piece->entries;
     return rt_reader_done(&r) && is_asked ? RT_OK : RT_ECORRUPT;
 }
 
 bool backup_piece_next(struct backup_piece_reader *reader, struct rt_bytes *payload) {
     if (!rt_reader_left(&reader->rest)) return false;
-    *payload = backup_read_sized(&reader->rest);
+    *payload = broker_sized_read(&reader->rest);
     reader->entry++;
     reader->length += (int64_t)payload->size;
     return true;

@@ -44,19 +44,19 @@ void backup_record_write(struct rt_writer *w, const struct backup_record *record
     rt_write_u8(w, (uint8_t)record->kind);
     if (record->kind == BACKUP_RECORD_LEDGER) {
         rt_write_signed_varint(w, record->ledger);
-        return backup_write_sized(w, record->data);
+        return broker_sized_write(w, record->data);
     }
     const int64_t numbers[] = {
         stat->czxid,   stat->mzxid,    stat->pzxid,    stat->ctime_ms, stat->mtime_ms,
         stat->version, stat->cversion, stat->aversion, stat->children, (int64_t)record->acl.count};
-    backup_write_sized(w, record->path);
-    backup_write_sized(w, record->data);
+    broker_sized_write(w, record->path);
+    broker_sized_write(w, record->data);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         rt_write_signed_varint(w, numbers[i]);
     for (size_t i = 0; i < record->acl.count; i++) {
         rt_write_signed_varint(w, record->acl.items[i].perms);
-        backup_write_sized(w, record->acl.items[i].id.scheme);
-        backup_write_sized(w, record->acl.items[i].id.id);
+        broker_sized_write(w, record->acl.items[i].id.scheme);
+        broker_sized_write(w, record->acl.items[i].id.id);
     }
 }
 
@@ -76,8 +76,8 @@ static void acl_read(struct rt_reader *r, struct rt_arena *arena, struct proto_z
     struct proto_zk_acl *items = count ? rt_arena_zero(arena, count, sizeof(*items)) : NULL;
     for (size_t i = 0; i < count; i++) {
         items[i].perms = (int32_t)rt_read_signed_varint(r);
-        items[i].id.scheme = backup_read_sized(r);
-        items[i].id.id = backup_read_sized(r);
+        items[i].id.scheme = broker_sized_read(r);
+        items[i].id.id = broker_sized_read(r);
     }
     *acl = (struct proto_zk_acls){.items = items, .count = count};
 }
@@ -89,14 +89,14 @@ bool backup_record_read(struct rt_reader *r, struct rt_arena *arena, struct back
     *record = (struct backup_record){.kind = kind};
     if (kind == BACKUP_RECORD_LEDGER) {
         record->ledger = rt_read_signed_varint(r);
-        record->data = backup_read_sized(r);
+        record->data = broker_sized_read(r);
         return !rt_reader_failed(r) && record->ledger >= 0;
     }
     int64_t *const longs[] = {&stat->czxid, &stat->mzxid, &stat->pzxid, &stat->ctime_ms,
                               &stat->mtime_ms};
     int32_t *const ints[] = {&stat->version, &stat->cversion, &stat->aversion, &stat->children};
-    record->path = backup_read_sized(r);
-    record->data = backup_read_sized(r);
+    record->path = broker_sized_read(r);
+    record->data = broker_sized_read(r);
     for (size_t i = 0; i < sizeof(longs) / sizeof(longs[0]); i++)
         *longs[i] = rt_read_signed_varint(r);
     for (size_t i = 0; i < sizeof(ints) / sizeof(ints[0]); i++)
@@ -174,7 +174,7 @@ rt_err backup_snapshot_open(struct backup_snapshot_reader *reader, struct rt_byt
 }
 
 static rt_err chunk_read(struct backup_snapshot_reader *reader) {
-    struct rt_bytes sealed = backup_read_sized(&reader->chunks);
+    struct rt_bytes sealed = broker_sized_read(&reader->chunks);
     nonce_set(&reader->seal, reader->number++, !rt_reader_left(&reader->chunks));
     rt_buf_clear(&reader->packed);
     rt_err err = rt_unseal(&reader->seal, sealed, &reader->packed);

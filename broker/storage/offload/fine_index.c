@@ -4,6 +4,7 @@
 
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/offset_stamp.h"
+#include "broker/types/sized_field.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/mem.h"
 
@@ -96,8 +97,7 @@ static void row_end(struct offload_fine_writer *writer, struct offload_place end
     const struct managed_outline *outline = &writer->outline;
     struct rt_writer w = rt_writer_into(&writer->rows);
     mark_end(writer, end);
-    rt_write_varint(&w, writer->marks.size);
-    rt_write_bytes(&w, rt_buf_bytes(&writer->marks));
+    broker_sized_write(&w, rt_buf_bytes(&writer->marks));
     rt_buf_clear(&writer->marks);
     rt_write_varint(&w, outline->earliest_ms);
     rt_write_varint(&w, outline->latest_ms - outline->earliest_ms);
@@ -195,7 +195,7 @@ static size_t rows_read(struct rt_bytes bytes, bool has_checksums,
     size_t count = 0;
     for (; rt_reader_left(&r); count++) {
         struct offload_row row = {.extent.begin = place};
-        row.marks = rt_read_bytes(&r, rt_read_varint(&r));
+        row.marks = broker_sized_read(&r);
         if (!outline_read(&r, &row.outline) || !marks_skip(row.marks, has_checksums, limit, &place))
             return 0;
         row.extent.end = place;

@@ -1,6 +1,7 @@
 #include "broker/features/queues/trace/history_record.h"
 
 #include "broker/topic/place.h"
+#include "broker/types/sized_field.h"
 #include "runtime/hash.h"
 #include "runtime/mem.h"
 
@@ -66,8 +67,7 @@ static uint32_t party_intern(struct trace_events_writer *writer, const struct tr
     for (unsigned i = 0; i < TRACE_TEXTS; i++) {
         struct rt_bytes text = event->texts[i];
         if (text.size > TRACE_TEXT_SIZE_MAX) text.size = TRACE_TEXT_SIZE_MAX;
-        rt_write_varint(&w, text.size);
-        rt_write_bytes(&w, text);
+        broker_sized_write(&w, text);
     }
     HASH_FIND(hh, writer->parties, texts->data, texts->size, party);
     if (party) return party->number;
@@ -139,17 +139,13 @@ struct trace_events_reader trace_events_reader_over(struct rt_bytes events) {
     return (struct trace_events_reader){.rest = rt_reader_over(events)};
 }
 
-static struct rt_bytes text_read(struct rt_reader *r) {
-    return rt_read_bytes(r, (size_t)rt_read_varint(r));
-}
-
 static bool texts_read(const struct trace_events_reader *reader, uint64_t party,
                        struct trace_event *event) {
     struct rt_bytes texts;
     if (party >= reader->parties.size / sizeof(texts)) return false;
     memcpy(&texts, reader->parties.data + party * sizeof(texts), sizeof(texts));
     struct rt_reader r = rt_reader_over(texts);
-    for (unsigned i = 0; i < TRACE_TEXTS; i++) event->texts[i] = text_read(&r);
+    for (unsigned i = 0; i < TRACE_TEXTS; i++) event->texts[i] = broker_sized_read(&r);
     return !rt_reader_failed(&r);
 }
 
@@ -157,7 +153,7 @@ rt_err trace_events_next(struct trace_events_reader *reader, struct trace_event 
     struct rt_reader *r = &reader->rest;
     uint8_t kind = TRACE_EVENT_NONE;
     while (rt_reader_left(r) && (kind = rt_read_u8(r)) == TRACE_EVENT_NONE) {
-        struct rt_bytes texts = text_read(r);
+        struct rt_bytes texts = broker_sized_read(r);
         rt_buf_append(&reader->parties, RT_BYTES(&texts, sizeof(texts)));
     }
     if (kind == TRACE_EVENT_NONE) return rt_reader_failed(r) ? RT_ECORRUPT : RT_ENOTFOUND;

@@ -1,5 +1,7 @@
 #include "broker/features/replication/positions/report.h"
 
+#include "broker/types/sized_field.h"
+
 enum { VERSION = 2, HAS_LEDGER = 0x80 };
 
 static const struct {
@@ -34,14 +36,9 @@ int entry_origin_compare_ledgers(const struct entry_origin *a, const struct entr
 
 // WRITING
 
-static void text_write(struct rt_writer *w, struct rt_bytes text) {
-    rt_write_varint(w, text.size);
-    rt_write_bytes(w, text);
-}
-
 static void ledger_write(struct report_writer *writer, struct rt_writer *w,
                          const struct entry_origin *origin) {
-    text_write(w, origin->cluster);
+    broker_sized_write(w, origin->cluster);
     rt_write_signed_varint(w, origin->position.ledger);
     rt_write_varint(w, origin->ledger_ms);
     rt_buf_clear(&writer->cluster);
@@ -58,7 +55,7 @@ void report_add(struct report_writer *writer, const struct report_item *item) {
     rt_write_u8(&w, (uint8_t)(item->kind | (has_ledger ? HAS_LEDGER : 0)));
     if (has_ledger) ledger_write(writer, &w, &item->origin);
     if (has_origin) rt_write_signed_varint(&w, item->origin.position.entry);
-    if (shapes[item->kind].has_bytes) text_write(&w, item->bytes);
+    if (shapes[item->kind].has_bytes) broker_sized_write(&w, item->bytes);
     for (unsigned i = 0; i < shapes[item->kind].numbers; i++) rt_write_varint(&w, item->numbers[i]);
 }
 
@@ -69,10 +66,6 @@ void report_writer_fini(struct report_writer *writer) {
 }
 
 // READING
-
-static struct rt_bytes text_read(struct rt_reader *r) {
-    return rt_read_bytes(r, (size_t)rt_read_varint(r));
-}
 
 rt_err report_open(struct report_reader *reader, struct rt_bytes report) {
     *reader = (struct report_reader){.reader = rt_reader_over(report)};
@@ -97,7 +90,7 @@ rt_err report_next(struct report_reader *reader, struct report_item *item) {
     if (!kind || kind >= REPORT_KIND_END) return RT_EPROTO;
     *item = (struct report_item){.kind = (enum report_kind)kind};
     if (head & HAS_LEDGER) {
-        reader->last.cluster = text_read(r);
+        reader->last.cluster = broker_sized_read(r);
         reader->last.position.ledger = rt_read_signed_varint(r);
         reader->last.ledger_ms = rt_read_varint(r);
     }
@@ -105,7 +98,7 @@ rt_err report_next(struct report_reader *reader, struct report_item *item) {
         item->origin = reader->last;
         item->origin.position.entry = rt_read_signed_varint(r);
     }
-    if (shapes[kind].has_bytes) item->bytes = text_read(r);
+    if (shapes[kind].has_bytes) item->bytes = broker_sized_read(r);
     for (unsigned i = 0; i < shapes[kind].numbers; i++) item->numbers[i] = rt_read_varint(r);
     return rt_reader_failed(r) || !is_item_valid(item) ? RT_EPROTO : RT_OK;
 }

@@ -6,35 +6,35 @@ enum { VERSION = 1 };
 
 static void member_encode(const struct kafka_classic_member *member, struct rt_writer *writer) {
     const struct kafka_classic_profile *profile = &member->profile;
-    coord_stored_text_write(writer, profile->id);
-    coord_stored_text_write(writer, profile->instance_id);
-    coord_stored_text_write(writer, profile->client_id);
-    coord_stored_text_write(writer, profile->client_host);
-    coord_stored_text_write(writer, rt_buf_bytes(&member->assignment));
+    broker_sized_write(writer, profile->id);
+    broker_sized_write(writer, profile->instance_id);
+    broker_sized_write(writer, profile->client_id);
+    broker_sized_write(writer, profile->client_host);
+    broker_sized_write(writer, rt_buf_bytes(&member->assignment));
     rt_write_be32(writer, profile->session_ms);
     rt_write_be32(writer, profile->rebalance_ms);
     rt_write_u8(writer, (uint8_t)profile->protocol_count);
     for (size_t i = 0; i < profile->protocol_count; i++) {
-        coord_stored_text_write(writer, profile->protocols[i].name);
-        coord_stored_text_write(writer, profile->protocols[i].metadata);
+        broker_sized_write(writer, profile->protocols[i].name);
+        broker_sized_write(writer, profile->protocols[i].metadata);
     }
 }
 
 static void member_decode(struct kafka_classic *group, struct rt_reader *reader) {
     struct kafka_classic_protocol protocols[KAFKA_CLASSIC_PROTOCOLS_MAX];
     struct kafka_classic_profile profile = {.protocols = protocols};
-    profile.id = coord_stored_text_read(reader);
-    profile.instance_id = coord_stored_text_read(reader);
-    profile.client_id = coord_stored_text_read(reader);
-    profile.client_host = coord_stored_text_read(reader);
-    const struct rt_bytes assignment = coord_stored_text_read(reader);
+    profile.id = broker_sized_read(reader);
+    profile.instance_id = broker_sized_read(reader);
+    profile.client_id = broker_sized_read(reader);
+    profile.client_host = broker_sized_read(reader);
+    const struct rt_bytes assignment = broker_sized_read(reader);
     profile.session_ms = rt_read_be32(reader);
     profile.rebalance_ms = rt_read_be32(reader);
     profile.protocol_count = rt_read_u8(reader);
     if (profile.protocol_count > KAFKA_CLASSIC_PROTOCOLS_MAX) return rt_reader_fail(reader);
     for (size_t i = 0; i < profile.protocol_count; i++) {
-        protocols[i].name = coord_stored_text_read(reader);
-        protocols[i].metadata = coord_stored_text_read(reader);
+        protocols[i].name = broker_sized_read(reader);
+        protocols[i].metadata = broker_sized_read(reader);
     }
     if (!profile.id.size || kafka_classic_member(group, profile.id) ||
         kafka_classic_instance(group, profile.instance_id) ||
@@ -47,10 +47,9 @@ void kafka_classic_encode(const struct kafka_classic *group, struct rt_buf *out)
     struct rt_writer writer = rt_writer_into(out);
     rt_write_u8(&writer, VERSION);
     rt_write_be32(&writer, (uint32_t)group->generation);
-    coord_stored_text_write(&writer, rt_buf_bytes(&group->protocol_type));
-    coord_stored_text_write(&writer, rt_buf_bytes(&group->protocol));
-    coord_stored_text_write(&writer,
-                            group->leader ? group->leader->profile.id : RT_BYTES_LITERAL(""));
+    broker_sized_write(&writer, rt_buf_bytes(&group->protocol_type));
+    broker_sized_write(&writer, rt_buf_bytes(&group->protocol));
+    broker_sized_write(&writer, group->leader ? group->leader->profile.id : RT_BYTES_LITERAL(""));
     for (struct kafka_classic_member *member = group->members; member; member = member->hh.next)
         member_encode(member, &writer);
 }
@@ -60,9 +59,9 @@ bool kafka_classic_decode(struct kafka_classic *group, struct rt_bytes value) {
     kafka_classic_clear(group);
     if (rt_read_u8(&reader) != VERSION) return false;
     group->generation = (int32_t)rt_read_be32(&reader);
-    kafka_classic_text_set(&group->protocol_type, coord_stored_text_read(&reader));
-    kafka_classic_text_set(&group->protocol, coord_stored_text_read(&reader));
-    const struct rt_bytes leader = coord_stored_text_read(&reader);
+    kafka_classic_text_set(&group->protocol_type, broker_sized_read(&reader));
+    kafka_classic_text_set(&group->protocol, broker_sized_read(&reader));
+    const struct rt_bytes leader = broker_sized_read(&reader);
     while (rt_reader_left(&reader)) member_decode(group, &reader);
     group->leader = kafka_classic_member(group, leader);
     group->state = group->members ? KAFKA_CLASSIC_STABLE : KAFKA_CLASSIC_EMPTY;
