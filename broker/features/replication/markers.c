@@ -1,27 +1,20 @@
 #include "broker/features/replication/markers.h"
 
+#include "broker/topic/entry_properties.h"
 #include "broker/topic/marker_entry.h"
 
 enum { LEDGER_DATE = 1000 };  // field of ClusterMessageId
 enum { ASKED = 1001 };        // field of a snapshot
 enum { IS_REPORTED = 1000 };  // field of an update; it has no bytes
 
-static void bytes_write(struct rt_writer *w, uint32_t number, struct rt_bytes bytes) {
-    rt_write_varint(w, number << 3 | PROTO_PB_LENGTH);
-    rt_write_varint(w, bytes.size);
-    rt_write_bytes(w, bytes);
-}
-
 // MarkersMessageIdData
 static void position_write(struct rt_writer *w, uint32_t number,
                            struct proto_ml_position position) {
     struct rt_buf inner = {0};
     struct rt_writer i = rt_writer_into(&inner);
-    rt_write_varint(&i, 1 << 3 | PROTO_PB_VARINT);
-    rt_write_varint(&i, (uint64_t)position.ledger);
-    rt_write_varint(&i, 2 << 3 | PROTO_PB_VARINT);
-    rt_write_varint(&i, (uint64_t)position.entry);
-    bytes_write(w, number, rt_buf_bytes(&inner));
+    broker_field_write_number(&i, 1, (uint64_t)position.ledger);
+    broker_field_write_number(&i, 2, (uint64_t)position.entry);
+    broker_field_write_bytes(w, number, rt_buf_bytes(&inner));
     rt_buf_fini(&inner);
 }
 
@@ -31,13 +24,10 @@ static void positions_write(struct rt_writer *w, uint32_t number,
     for (size_t k = 0; k < marker->count; k++) {
         struct rt_buf inner = {0};
         struct rt_writer i = rt_writer_into(&inner);
-        bytes_write(&i, 1, marker->positions[k].cluster);
+        broker_field_write_bytes(&i, 1, marker->positions[k].cluster);
         position_write(&i, 2, marker->positions[k].position);
-        if (marker->ledger_ms[k]) {
-            rt_write_varint(&i, LEDGER_DATE << 3 | PROTO_PB_VARINT);
-            rt_write_varint(&i, marker->ledger_ms[k]);
-        }
-        bytes_write(w, number, rt_buf_bytes(&inner));
+        if (marker->ledger_ms[k]) broker_field_write_number(&i, LEDGER_DATE, marker->ledger_ms[k]);
+        broker_field_write_bytes(w, number, rt_buf_bytes(&inner));
         rt_buf_fini(&inner);
     }
 }
@@ -46,12 +36,12 @@ void replication_marker_encode(const struct replication_marker *marker, struct r
                                uint64_t now_ms, struct rt_buf *entry) {
     struct rt_buf payload = {0};
     struct rt_writer p = rt_writer_into(&payload);
-    bytes_write(&p, 1, marker->id);
-    if (marker->type == REPLICATION_REQUEST) bytes_write(&p, 2, marker->source);
+    broker_field_write_bytes(&p, 1, marker->id);
+    if (marker->type == REPLICATION_REQUEST) broker_field_write_bytes(&p, 2, marker->source);
     if (marker->type == REPLICATION_SNAPSHOT) position_write(&p, 2, marker->local);
     positions_write(&p, marker->type == REPLICATION_SNAPSHOT ? 3 : 2, marker);
     if (marker->has_asked) position_write(&p, ASKED, marker->asked);
-    if (marker->is_reported) bytes_write(&p, IS_REPORTED, RT_BYTES_LITERAL(""));
+    if (marker->is_reported) broker_field_write_bytes(&p, IS_REPORTED, RT_BYTES_LITERAL(""));
     broker_marker_entry_encode(marker->type, rt_buf_bytes(&payload), to, now_ms, entry);
     rt_buf_fini(&payload);
 }

@@ -191,19 +191,14 @@ static const struct broker_refusal *read_origin(const struct broker_entry_facts 
 // TRANSACTIONS. The id has to be in the stored metadata, because the outcome of a transaction is
 // found there after a restart. Pulsar's Go clients have the id only in the command.
 
-static void write_number(struct rt_writer *w, uint32_t field, uint64_t value) {
-    rt_write_varint(w, field << 3 | PROTO_PB_VARINT);
-    rt_write_varint(w, value);
-}
-
 // Returns a copy of the entry with this id, and makes `facts` those of the copy.
 static struct rt_slice copy_with_txn(struct rt_loop *loop, struct broker_entry_facts *facts,
                                      const struct broker_txn_id *id) {
     struct rt_buf metadata = {0}, entry = {0};
     struct rt_writer m = rt_writer_into(&metadata), w = rt_writer_into(&entry);
     rt_write_bytes(&m, facts->parts.metadata);
-    write_number(&m, PROTO_METADATA_TXN_LEAST, id->least);
-    write_number(&m, PROTO_METADATA_TXN_MOST, id->most);
+    broker_field_write_number(&m, PROTO_METADATA_TXN_LEAST, id->least);
+    broker_field_write_number(&m, PROTO_METADATA_TXN_MOST, id->most);
     proto_pulsar_entry_head_encode(rt_buf_bytes(&metadata), facts->parts.payload, &w);
     rt_write_bytes(&w, facts->parts.payload);
     struct rt_slice copy = rt_slice_copy(rt_loop_slabs(loop), NULL, rt_buf_bytes(&entry));
