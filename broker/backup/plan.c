@@ -5,6 +5,7 @@
 
 #include "broker/names/internal_clients.h"
 #include "broker/names/topic.h"
+#include "broker/records/properties.h"
 #include "broker/storage/log/kept/kept.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
@@ -57,14 +58,6 @@ static bool is_topic(const char *path) {
     size_t size = (size_t)(strrchr(path, '/') - path);
     return strncmp(path, TOPICS, strlen(TOPICS)) == 0 && size > domain.size &&
            memcmp(path + size - domain.size, domain.data, domain.size) == 0;
-}
-
-static bool is_shadow(const struct proto_ml_info *info) {
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
-            return true;
-    }
-    return false;
 }
 
 // Records the ledgers that a topic's rows name. A ledger is created before a record names it, and
@@ -123,7 +116,8 @@ static void log_record_scan(struct planning *self, const struct backup_node *nod
             loss_record(self->plan, "record", node->path, true);
         return;
     }
-    self->owner = is_shadow(&record.info) ? NULL : node->path;
+    self->owner =
+        broker_record_has_property(&record.info, BROKER_SHADOW_SOURCE) ? NULL : node->path;
     rows_collect(self, name, &record.info);
     for (size_t i = 0; i < record.directory.count; i++)
         page_scan(self, name, &record.directory.pages[i]);

@@ -10,6 +10,7 @@
 #include "broker/features/transactions/restored_commits.h"
 #include "broker/names/restored_topics.h"
 #include "broker/records/partitions.h"
+#include "broker/records/properties.h"
 #include "broker/records/topic_identity.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/pages/walk.h"
@@ -74,11 +75,7 @@ const char *backup_schema_path(const struct broker_name *name, struct rt_arena *
 
 const char *backup_property(const struct proto_ml_info *info, const char *key,
                             struct rt_arena *arena) {
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
-            return rt_arena_text(arena, info->properties[i].value);
-    }
-    return "";
+    return rt_arena_text(arena, broker_record_property(info, key));
 }
 
 // POSITIONS

@@ -9,6 +9,7 @@
 
 #include "broker/backup/tree.h"
 #include "broker/names/topic.h"
+#include "broker/records/properties.h"
 #include "broker/standby/changes.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
@@ -259,10 +260,7 @@ static void record_plan_add(struct survey *self, const struct backup_node *node,
         TEXT_ADD(self, lost, "the record %s is damaged", node->path);
         return;
     }
-    for (size_t i = 0; i < record.info.property_count; i++) {
-        if (rt_bytes_equal(record.info.properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
-            return;
-    }
+    if (broker_record_has_property(&record.info, BROKER_SHADOW_SOURCE)) return;
     for (size_t i = 0; i < record.directory.count; i++)
         page_plan_add(self, name, &record.directory.pages[i]);
     rows_plan_add(self, name, &record.info);

@@ -1,5 +1,7 @@
 #include "broker/types/schema.h"
 
+#include "broker/records/properties.h"
+
 struct broker_schema broker_schema_copy(struct rt_arena *arena,
                                         const struct broker_schema *schema) {
     struct broker_schema copy = *schema;
@@ -15,11 +17,9 @@ struct broker_schema broker_schema_copy(struct rt_arena *arena,
 }
 
 struct rt_bytes broker_schema_property(const struct broker_schema *schema, const char *name) {
-    for (size_t i = 0; i < schema->property_count; i++) {
-        if (rt_bytes_equal(schema->properties[i].key, rt_bytes_of(name)))
-            return schema->properties[i].value;
-    }
-    return RT_BYTES("", 0);
+    const struct rt_bytes *value =
+        broker_properties_get(schema->properties, schema->property_count, name);
+    return value ? *value : RT_BYTES("", 0);
 }
 
 // VERSIONS AND TYPES

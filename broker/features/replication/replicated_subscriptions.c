@@ -9,6 +9,7 @@
 #include "broker/features/replication/positions/positions.h"
 #include "broker/features/replication/restore_hold.h"
 #include "broker/features/replication/snapshot_search.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/marker_entry.h"
 #include "runtime/log.h"
@@ -69,17 +70,10 @@ static void snapshot_free(struct snapshot *snapshot) {
 }
 
 bool replicated_subscription_mark(struct broker_subscription *subscription) {
-    size_t count = 0;
     if (!subscription->cursor || broker_subscription_is_replicated(subscription) ||
         replication_is_group(subscription))
         return false;
-    const struct proto_ml_number *old =
-        managed_cursor_position_properties(subscription->cursor, &count);
-    struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
-    if (count) memcpy(numbers, old, count * sizeof(*numbers));
-    numbers[count] = (struct proto_ml_number){RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK), 1};
-    managed_cursor_set_position_properties(subscription->cursor, numbers, count + 1);
-    rt_free(numbers);
+    managed_cursor_set_number(subscription->cursor, REPLICATION_SUBSCRIPTION_MARK, &(int64_t){1});
     replication_cursor_flush(subscription->cursor);  // other clusters do not mark it again
     return true;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/records/properties.h"
 #include "broker/storage/log/pages/pages.h"
 
 // NAMES
@@ -45,12 +46,7 @@ void broker_ack_log_name(const struct broker_topic *topic, const char *subscript
 static struct rt_bytes claim_of(struct rt_bytes stored, struct rt_arena *arena) {
     struct broker_log_record record;
     if (broker_record_decode(stored, arena, &record)) return (struct rt_bytes){0};
-    const struct proto_ml_info info = record.info;
-    for (size_t i = 0; i < info.property_count; i++) {
-        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(BROKER_ACK_LOG_CLAIM_KEY)))
-            return info.properties[i].value;
-    }
-    return (struct rt_bytes){0};
+    return broker_record_property(&record.info, BROKER_ACK_LOG_CLAIM_KEY);
 }
 
 static void record_read(struct broker_ack_log_search *self, bool is_separate,

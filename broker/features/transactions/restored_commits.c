@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/features/transactions/buffer.h"
+#include "broker/records/properties.h"
 #include "runtime/arena.h"
 
 #define ID_FORMAT "%" PRIu64 "/%" PRIu64 "/"
@@ -31,9 +32,7 @@ bool broker_txn_is_restored_commit(const struct proto_ml_info *info, struct brok
                                    int64_t ledger) {
     if (!(id.most & BROKER_TXN_FOREIGN)) return false;
     id.most &= ~BROKER_TXN_FOREIGN;
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, RT_BYTES_LITERAL(BROKER_TXN_COMMITS_KEY)))
-            return list_has(info->properties[i].value, id, ledger);
-    }
-    return false;
+    const struct rt_bytes *list =
+        broker_properties_get(info->properties, info->property_count, BROKER_TXN_COMMITS_KEY);
+    return list && list_has(*list, id, ledger);
 }

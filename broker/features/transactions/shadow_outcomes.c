@@ -5,6 +5,7 @@
 
 #include "broker/features/transactions/buffer.h"
 #include "broker/features/transactions/restored_commits.h"
+#include "broker/records/properties.h"
 #include "broker/storage/log/readers/scan.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/ordinal_set.h"
@@ -57,13 +58,7 @@ static void txn_end(struct outcomes *self, struct open_txn *txn, bool commits) {
 static int64_t source_ledger(const struct outcomes *self, const char *key) {
     const struct proto_ml_info *source = managed_ledger_stored(self->feature.topic->log);
     int64_t ledger;
-    for (size_t i = 0; i < source->property_count; i++) {
-        const struct proto_ml_property *property = &source->properties[i];
-        if (rt_bytes_equal(property->key, rt_bytes_of(key)) &&
-            proto_decimal_read(property->value, &ledger))
-            return ledger;
-    }
-    return -1;
+    return proto_decimal_read(broker_record_property(source, key), &ledger) ? ledger : -1;
 }
 
 static void entry_apply(struct outcomes *self, const struct managed_entry *entry) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/features/upkeep/orphans.h"
+#include "broker/records/properties.h"
 #include "broker/storage/log/intent.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/routes.h"
@@ -83,12 +84,7 @@ static void erase_next(struct broker_orphans *self) {
 // THE EVIDENCE
 
 static const char *intent_property(struct broker_orphans *self, const char *key) {
-    const struct proto_ml_info *intent = &self->objects.intent;
-    for (size_t i = 0; i < intent->property_count; i++) {
-        if (rt_bytes_equal(intent->properties[i].key, rt_bytes_of(key)))
-            return rt_arena_text(&self->arena, intent->properties[i].value);
-    }
-    return "";
+    return rt_arena_text(&self->arena, broker_record_property(&self->objects.intent, key));
 }
 
 static struct broker_orphans *orphans_of_walk(struct broker_ledger_walk *walk) {

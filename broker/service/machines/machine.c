@@ -6,6 +6,7 @@
 #include "broker/features/compaction/compaction.h"
 #include "broker/features/recovery/recovery.h"
 #include "broker/service/machines/internal.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/sampled.h"
 #include "runtime/log.h"
@@ -214,15 +215,10 @@ static struct broker_subscription *compaction_cursor(struct broker_topic *topic)
 // state would lack that ledger's keys.
 static bool is_compacted_ledger_lost(struct broker_topic *topic) {
     const struct broker_subscription *cursor = compaction_cursor(topic);
-    size_t count = 0;
+    int64_t ledger;
     if (!cursor) return true;
-    const struct proto_ml_number *numbers =
-        managed_cursor_position_properties(cursor->cursor, &count);
-    for (size_t i = 0; i < count; i++) {
-        if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL(BROKER_COMPACTION_NUMBER)))
-            return numbers[i].value >= 0 && !broker_topic_compacted(topic);
-    }
-    return false;
+    return managed_cursor_number(cursor->cursor, BROKER_COMPACTION_NUMBER, &ledger) &&
+           ledger >= 0 && !broker_topic_compacted(topic);
 }
 
 // THE REPLAY

@@ -2,6 +2,7 @@
 // first: they count with all their partitions, whose logs are created only when they are used. A
 // record that cannot be decoded counts as one topic without bytes.
 #include "broker/records/partitions.h"
+#include "broker/records/properties.h"
 #include "broker/service/tenants/state.h"
 #include "broker/storage/log/pages/pages.h"
 #include "broker/storage/log/shadow_record.h"
@@ -43,17 +44,11 @@ static void on_ledger(struct ledger_store_op *op, rt_err err) {
     walk_continue(meter);
 }
 
-static bool is_shadow(const struct proto_ml_info *info) {
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(BROKER_SHADOW_SOURCE))) return true;
-    }
-    return false;
-}
-
 // A broker that closes a topic may leave the size of the last ledger to the ledger's own record.
 static void log_add(struct broker_tenant_meter *meter) {
     struct broker_log_record record;
-    if (broker_record_decode(meter->op.data, &meter->scratch, &record) || is_shadow(&record.info))
+    if (broker_record_decode(meter->op.data, &meter->scratch, &record) ||
+        broker_record_has_property(&record.info, BROKER_SHADOW_SOURCE))
         return walk_continue(meter);
     const struct proto_ml_info info = record.info;
     for (size_t i = 0; i < record.directory.count; i++)

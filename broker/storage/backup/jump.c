@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/records/properties.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/origin.h"
 
@@ -29,11 +30,7 @@ int64_t backup_jump_seconds(uint64_t cut_ms, uint64_t now_ms) {
 
 static const char *property_text(struct jump *self, const struct proto_ml_info *info,
                                  const char *key) {
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
-            return rt_arena_text(self->arena, info->properties[i].value);
-    }
-    return "";
+    return rt_arena_text(self->arena, broker_record_property(info, key));
 }
 
 // Returns the number in the property, after its first comma if it has one, or 0 if there is none.

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/records/properties.h"
 #include "broker/storage/log/pages/pages.h"
 
 // Properties of our own. Pulsar's brokers keep and ignore them.
@@ -25,11 +26,9 @@ static bool is_same_folder(const char *one, const char *other, struct rt_arena *
 
 static const char *property_or(const struct proto_ml_offload_driver *place, const char *name,
                                const char *fallback, struct rt_arena *arena) {
-    for (size_t i = 0; i < place->property_count; i++) {
-        if (rt_bytes_equal(place->properties[i].key, rt_bytes_of(name)))
-            return rt_arena_text(arena, place->properties[i].value);
-    }
-    return fallback;
+    const struct rt_bytes *value =
+        broker_properties_get(place->properties, place->property_count, name);
+    return value ? rt_arena_text(arena, *value) : fallback;
 }
 
 static struct proto_ml_property property_of(const char *name, const char *value) {
@@ -88,11 +87,9 @@ void offload_place_borrow(struct proto_ml_offload_driver *place, const char *ins
 }
 
 struct rt_bytes offload_place_lender(const struct proto_ml_offload_driver *place) {
-    for (size_t i = 0; i < place->property_count; i++) {
-        if (rt_bytes_equal(place->properties[i].key, rt_bytes_of(lender_key)))
-            return place->properties[i].value;
-    }
-    return (struct rt_bytes){0};
+    const struct rt_bytes *lender =
+        broker_properties_get(place->properties, place->property_count, lender_key);
+    return lender ? *lender : (struct rt_bytes){0};
 }
 
 int64_t offload_ledger_id(const struct proto_ml_ledger *ledger) {

@@ -1,7 +1,5 @@
 #include "broker/features/queues/shared/holders.h"
 
-#include <string.h>
-
 #include "broker/auth/auth.h"
 #include "broker/features/features.h"
 #include "broker/features/queues/shared/mover_dead_letters.h"
@@ -10,8 +8,9 @@
 #include "broker/features/queues/shared/queue_settings.h"
 #include "broker/features/replication/replication.h"
 #include "broker/features/replication/shadow_access.h"
+#include "broker/storage/log/cursor_numbers.h"
 
-#define MARK RT_BYTES_LITERAL("geminga.holdsDeadLetters")
+#define MARK "geminga.holdsDeadLetters"
 
 // Returns empty bytes unless the producer is a mover that has a subscription.
 static struct rt_bytes holder_name_of(const struct broker_producer *producer) {
@@ -37,22 +36,8 @@ static bool has_mover(const struct broker_subscription *subscription) {
 // THE MARK
 
 static bool has_holder_mark(const struct managed_cursor *cursor) {
-    size_t count = 0;
-    const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
-    for (size_t i = 0; i < count; i++) {
-        if (rt_bytes_equal(numbers[i].name, MARK)) return true;
-    }
-    return false;
-}
-
-static void holder_mark(struct managed_cursor *cursor) {
-    size_t count = 0;
-    const struct proto_ml_number *old = managed_cursor_position_properties(cursor, &count);
-    struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
-    if (count) memcpy(numbers, old, count * sizeof(*numbers));
-    numbers[count] = (struct proto_ml_number){MARK, 1};
-    managed_cursor_set_position_properties(cursor, numbers, count + 1);
-    rt_free(numbers);
+    int64_t value;
+    return managed_cursor_number(cursor, MARK, &value);
 }
 
 // The cursor is marked a moment after the first letter is stored, so the usual name counts even
@@ -77,7 +62,7 @@ static void before_producer_add(struct broker_topic *topic,
     if (!name.size || !rt_bytes_starts_with(producer->name, prefix)) return;
     struct broker_subscription *holder = broker_topic_subscription(topic, name);
     if (!holder || !holder->cursor) return;
-    if (!has_holder_mark(holder->cursor)) holder_mark(holder->cursor);
+    managed_cursor_set_number(holder->cursor, MARK, &(int64_t){1});
     if (topic->settings.replicates) broker_subscription_replicate_again(holder);
 }
 
