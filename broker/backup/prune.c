@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "runtime/mem.h"
+#include "runtime/sort.h"
 
 #define DAY_MS (24 * 3600 * 1000ULL)
 
@@ -280,11 +281,6 @@ static void manifest_next(struct backup_prune *self) {
     unreferenced_delete(self);
 }
 
-static int id_compare(const void *one, const void *other) {
-    const uint64_t a = *(const uint64_t *)one, b = *(const uint64_t *)other;
-    return (a > b) - (a < b);
-}
-
 static void ids_collect(struct backup_prune *self) {
     for (unsigned which = PACKS; which < LISTS; which++) {
         uint64_t last = 0;
@@ -296,7 +292,7 @@ static void ids_collect(struct backup_prune *self) {
         }
     }
     if (self->ids.size)
-        qsort(self->ids.data, self->ids.size / sizeof(uint64_t), sizeof(uint64_t), id_compare);
+        qsort(self->ids.data, self->ids.size / sizeof(uint64_t), sizeof(uint64_t), rt_order_u64);
 }
 
 static void newest_packs_mark(struct rt_work *work) {

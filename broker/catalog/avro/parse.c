@@ -3,6 +3,7 @@
 
 #include "broker/catalog/avro/avro.h"
 #include "runtime/json/size.h"
+#include "runtime/sort.h"
 
 static const char *const kind_names[] = {
     [BROKER_AVRO_NULL] = "null",   [BROKER_AVRO_BOOLEAN] = "boolean",
@@ -44,13 +45,9 @@ static struct rt_bytes member_text(const json_t *object, const char *name) {
     return text_of(json_object_get(object, name));
 }
 
-static int text_compare(const void *a, const void *b) {
-    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
-}
-
 // Returns a text that occurs twice; NULL: none. Sorts the texts.
 static const struct rt_bytes *duplicate_find(struct rt_bytes *texts, size_t count) {
-    if (count) qsort(texts, count, sizeof(*texts), text_compare);
+    if (count) qsort(texts, count, sizeof(*texts), rt_order_bytes);
     for (size_t i = 1; i < count; i++) {
         if (rt_bytes_equal(texts[i - 1], texts[i])) return &texts[i];
     }

@@ -4,10 +4,7 @@
 #include <string.h>
 
 #include "broker/storage/log/origin.h"
-
-static int name_compare(const void *one, const void *other) {
-    return rt_bytes_compare(*(const struct rt_bytes *)one, *(const struct rt_bytes *)other);
-}
+#include "runtime/sort.h"
 
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_snapshot_owners *self = rt_container_of(op, struct broker_snapshot_owners, op);
@@ -19,7 +16,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
             self->names[self->count++] = rt_arena_copy(&self->arena, rt_buf_bytes(&name));
         rt_buf_fini(&name);
     }
-    qsort(self->names, self->count, sizeof(*self->names), name_compare);
+    qsort(self->names, self->count, sizeof(*self->names), rt_order_bytes);
     self->done(self);
 }
 
@@ -56,7 +53,7 @@ bool broker_snapshot_is_orphan(const struct broker_snapshot_owners *self, struct
     while (key.size && !rt_bytes_starts_with(key, space)) key = rt_bytes_skip(key, 1);
     if (!key.size) return false;
     const struct rt_bytes local = rt_bytes_skip(key, space.size);
-    return !bsearch(&local, self->names, self->count, sizeof(local), name_compare);
+    return !bsearch(&local, self->names, self->count, sizeof(local), rt_order_bytes);
 }
 
 void broker_snapshot_owners_fini(struct broker_snapshot_owners *self) {

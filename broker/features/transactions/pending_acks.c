@@ -1,9 +1,7 @@
 #include "broker/features/transactions/pending_acks.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "broker/names/internal_clients.h"
 #include "broker/features/features.h"
 #include "broker/features/transactions/ack_leftovers.h"
 #include "broker/features/transactions/ack_trimming.h"
@@ -12,9 +10,11 @@
 #include "broker/features/transactions/ends.h"
 #include "broker/features/transactions/held_acks.h"
 #include "broker/features/transactions/stats.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/events.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
+#include "runtime/sort.h"
 
 // The acknowledgements of one subscription.
 struct pending_acks {
@@ -194,11 +194,6 @@ static void items_commit(struct pending_acks *self, const struct broker_acking_t
                     .text = "in a transaction");
 }
 
-static int ordinal_compare(const void *a, const void *b) {
-    uint64_t one = *(const uint64_t *)a, other = *(const uint64_t *)b;
-    return (one > other) - (one < other);
-}
-
 // Redelivers what no other transaction holds. After a cumulative acknowledgement the client
 // requests redelivery itself, unless a consumer has connected since that never got the entries.
 static void items_redeliver(struct pending_acks *self, struct broker_acking_txn *txn) {
@@ -211,11 +206,9 @@ static void items_redeliver(struct pending_acks *self, struct broker_acking_txn 
     for (const struct broker_held_ack *ack = txn->acks; ack; ack = ack->next)
         ordinals[count++] = ack->ordinal;
     txn_drop(self, txn);
-    qsort(ordinals, count, sizeof(*ordinals), ordinal_compare);
-    for (size_t i = 0; i < count; i++) {  // each batch once: redeliveries are counted
-        if (!i || ordinals[i] != ordinals[i - 1])
-            broker_subscription_return(subscription, ordinals[i]);
-    }
+    // Each batch is returned once, since redeliveries are counted.
+    count = rt_sort_unique(ordinals, count, sizeof(*ordinals), rt_order_u64);
+    for (size_t i = 0; i < count; i++) broker_subscription_return(subscription, ordinals[i]);
     rt_free(ordinals);
     if (rewinds) broker_consumer_redeliver(subscription->active, NULL, 0);
     if (rewinds) self->has_passed = false;

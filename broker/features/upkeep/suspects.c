@@ -2,14 +2,11 @@
 
 #include <stdlib.h>
 
-static int id_compare(const void *one, const void *other) {
-    const int64_t *a = one, *b = other;
-    return (*a > *b) - (*a < *b);
-}
+#include "runtime/sort.h"
 
 bool broker_suspects_have(const struct broker_suspects *self, int64_t id) {
     return self->last.size &&
-           bsearch(&id, self->last.data, self->last.size / sizeof(id), sizeof(id), id_compare);
+           bsearch(&id, self->last.data, self->last.size / sizeof(id), sizeof(id), rt_order_u64);
 }
 
 bool broker_suspects_add(struct broker_suspects *self, int64_t id) {
@@ -21,7 +18,7 @@ void broker_suspects_end_sweep(struct broker_suspects *self) {
     rt_buf_fini(&self->last);
     *self = (struct broker_suspects){.last = self->found};
     if (self->last.size)
-        qsort(self->last.data, self->last.size / sizeof(int64_t), sizeof(int64_t), id_compare);
+        qsort(self->last.data, self->last.size / sizeof(int64_t), sizeof(int64_t), rt_order_u64);
 }
 
 void broker_suspects_forget(struct broker_suspects *self) {

@@ -6,6 +6,7 @@
 #include "runtime/log.h"
 #include "runtime/machine.h"
 #include "runtime/mem.h"
+#include "runtime/sort.h"
 
 // Each loop has a queue, so the pause grows with their number: up to INTERVAL_LOOPS_MAX loops
 // together judge one guess in INTERVAL_MS.
@@ -35,11 +36,6 @@ static void turn_end(struct guess_turn *turn, rt_err err) {
     turn->done(turn, err);
 }
 
-static int key_compare(const void *a, const void *b) {
-    const uint64_t *x = a, *y = b;
-    return (*x > *y) - (*x < *y);
-}
-
 // Returns the password key that most logins have, or 0 if no two have the same.
 static uint64_t commonest_key(struct line *line) {
     size_t count = 0, most = 1;
@@ -48,7 +44,7 @@ static uint64_t commonest_key(struct line *line) {
     uint64_t *keys = rt_alloc_zero(count + 1, sizeof(*keys));
     count = 0;
     rt_list_each (link, &line->waiting) keys[count++] = turn_of(link)->password_key;
-    qsort(keys, count, sizeof(*keys), key_compare);
+    qsort(keys, count, sizeof(*keys), rt_order_u64);
     for (size_t first = 0, end = 0; first < count; first = end) {
         while (end < count && keys[end] == keys[first]) end++;
         if (!keys[first] || end - first <= most) continue;

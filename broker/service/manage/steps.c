@@ -3,6 +3,7 @@
 #include "broker/storage/shared_store.h"
 #include "broker/storage/topic_creation.h"
 #include "runtime/backoff.h"
+#include "runtime/sort.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -423,11 +424,6 @@ void broker_steps_permit(struct broker_steps *steps, const struct broker_permit 
 
 // RESULTS
 
-static int text_compare(const void *a, const void *b) {
-    const struct rt_bytes *x = a, *y = b;
-    return rt_bytes_compare(*x, *y);
-}
-
 json_t *broker_steps_names(struct broker_steps *steps) {
     size_t count = steps->record.name_count;
     struct rt_bytes *names = rt_arena_zero(steps->arena, count, sizeof(*names));
@@ -438,7 +434,7 @@ json_t *broker_steps_names(struct broker_steps *steps) {
             names[i] = rt_arena_copy(steps->arena, rt_buf_bytes(&text));
         rt_buf_fini(&text);
     }
-    if (count) qsort(names, count, sizeof(*names), text_compare);
+    if (count) qsort(names, count, sizeof(*names), rt_order_bytes);
     for (size_t i = 0; i < count; i++)
         json_array_append_new(list, json_stringn((const char *)names[i].data, names[i].size));
     return list;

@@ -1,12 +1,12 @@
 // The topics of a namespace, and what they inherit from it.
 #include <assert.h>
-#include <stdlib.h>
 
 #include "broker/config/config.h"
 #include "broker/names/staging_topics.h"
 #include "broker/records/partitions.h"
 #include "broker/service/survey.h"
 #include "broker/topic/topic.h"
+#include "runtime/sort.h"
 
 // TOPICS. Two folders have them, which may be on different services. Each is synced, then listed.
 
@@ -23,22 +23,14 @@ struct wholes_search {
     struct rt_buf locals;  // struct rt_bytes
 };
 
-static int local_compare(const void *a, const void *b) {
-    const struct rt_bytes *x = a, *y = b;
-    return rt_bytes_compare(*x, *y);
-}
-
 static void topics_reply(struct wholes_search *search, rt_err err) {
     struct broker_wholes_query *query = search->query;
     struct rt_bytes *locals = (void *)search->locals.data;
-    size_t count = err ? 0 : search->locals.size / sizeof(*locals), distinct = 0;
+    size_t count = err ? 0 : search->locals.size / sizeof(*locals);
     if (!query) return;
-    if (count) qsort(locals, count, sizeof(*locals), local_compare);
-    for (size_t i = 0; i < count; i++) {
-        if (!i || !rt_bytes_equal(locals[i], locals[i - 1])) locals[distinct++] = locals[i];
-    }
+    count = rt_sort_unique(locals, count, sizeof(*locals), rt_order_bytes);
     broker_survey_topic_names_abandon(query);
-    query->done(query, err, locals, distinct);
+    query->done(query, err, locals, count);
 }
 
 static void topic_search_finish(struct wholes_search *search, rt_err err) {

@@ -6,6 +6,7 @@
 
 #include "broker/names/staging_topics.h"
 #include "broker/topic/topic.h"
+#include "runtime/sort.h"
 
 struct broker_topic_snapshot *broker_topic_snapshot_new(void) {
     struct broker_topic_snapshot *snapshot = RT_NEW(struct broker_topic_snapshot);
@@ -49,11 +50,6 @@ void snapshot_nodes_read(struct broker_topic_snapshot *snapshot, struct broker_s
 
 // NAMES
 
-static int compare(const void *a, const void *b) {
-    const struct rt_bytes *x = a, *y = b;
-    return rt_bytes_compare(*x, *y);
-}
-
 // Returns whether the topic is hidden from patterns: a system topic or one of half messages. Parses
 // only names that may be such.
 static bool is_hidden(struct rt_bytes full) {
@@ -65,7 +61,7 @@ static bool is_hidden(struct rt_bytes full) {
 }
 
 static void sort(struct broker_topic_names *names) {
-    if (names->count) qsort(names->items, names->count, sizeof(*names->items), compare);
+    if (names->count) qsort(names->items, names->count, sizeof(*names->items), rt_order_bytes);
 }
 
 void snapshot_set_persistent(struct broker_topic_snapshot *snapshot, const struct rt_bytes *nodes,
