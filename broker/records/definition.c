@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/digest/sha256.h"
+#include "runtime/json/members.h"
 #include "runtime/json/sorted.h"
 #include "runtime/mem.h"
 #include "runtime/text/base64.h"
@@ -51,10 +52,6 @@ void broker_definition_path(struct rt_bytes space, const char *kind, const char 
 
 // READING AND WRITING
 
-static int64_t number_of(const json_t *json, const char *name) {
-    return json_integer_value(json_object_get(json, name));
-}
-
 static char *text_of(const json_t *json, const char *name, size_t size_max) {
     const json_t *text = json_object_get(json, name);
     size_t size = json_string_length(text);
@@ -64,10 +61,10 @@ static char *text_of(const json_t *json, const char *name, size_t size_max) {
 
 static struct broker_definition_here local_state_read(const json_t *here) {
     return (struct broker_definition_here){
-        .base = number_of(here, "base"),
-        .next = number_of(here, "next"),
-        .made_ms = number_of(here, "madeMs"),
-        .period_ms = number_of(here, "periodMs"),
+        .base = rt_json_integer_of(here, "base"),
+        .next = rt_json_integer_of(here, "next"),
+        .made_ms = rt_json_integer_of(here, "madeMs"),
+        .period_ms = rt_json_integer_of(here, "periodMs"),
         .is_original = json_is_true(json_object_get(here, "original")),
         .is_pending = json_is_true(json_object_get(here, "pending")),
         .is_shared = json_is_true(json_object_get(here, "shared")),
@@ -80,12 +77,12 @@ rt_err broker_definition_read(const json_t *json, bool is_stored, struct broker_
                                        .key = text_of(json, "key", BROKER_DEFINITION_KEY_MAX),
                                        .origin = text_of(json, "origin", LABEL_MAX),
                                        .value = json_incref(json_object_get(json, "value")),
-                                       .version = number_of(json, "version"),
-                                       .changed_ms = number_of(json, "ms"),
-                                       .first = number_of(json, "first")};
+                                       .version = rt_json_integer_of(json, "version"),
+                                       .changed_ms = rt_json_integer_of(json, "ms"),
+                                       .first = rt_json_integer_of(json, "first")};
     while (self->form < BROKER_DEFINITION_FORMS && (!form || strcmp(form, forms[self->form]) != 0))
         self->form++;
-    bool is_valid = number_of(json, "format") == FORMAT && self->kind && self->key &&
+    bool is_valid = rt_json_integer_of(json, "format") == FORMAT && self->kind && self->key &&
                     self->origin && self->form < BROKER_DEFINITION_FORMS &&
                     (self->form < BROKER_DEFINITION_REMOVED) == (self->value != NULL) &&
                     self->version > 0 && self->version < version_max && self->changed_ms >= 0;
@@ -98,7 +95,7 @@ rt_err broker_definition_read(const json_t *json, bool is_stored, struct broker_
         self->former[i] = json_integer_value(json_array_get(json_object_get(json, "former"), i));
     if (!is_stored) return RT_OK;
     self->here = local_state_read(json_object_get(json, "here"));
-    self->local_ms = number_of(json_object_get(json, "here"), "ms");
+    self->local_ms = rt_json_integer_of(json_object_get(json, "here"), "ms");
     return RT_OK;
 }
 

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "runtime/json/members.h"
+
 enum {
     LAG_MS = 10000,     // is tolerated beyond two intervals
     SILENCE_MS = 10000  // a partner that runs is heard every few seconds
@@ -11,15 +13,11 @@ bool standby_status_has_role(const json_t *status, const char *role) {
     return strcmp(rt_json_text_of(status, "role"), role) == 0;
 }
 
-static json_int_t number_of(const json_t *object, const char *key) {
-    return json_integer_value(json_object_get(object, key));
-}
-
 // A promoted cluster still stores the cut at which it was promoted.
 static bool is_cut_spent(const json_t *status) {
-    const json_int_t time_ms = number_of(json_object_get(status, "cut"), "timeMs");
+    const json_int_t time_ms = rt_json_integer_of(json_object_get(status, "cut"), "timeMs");
     return standby_status_has_role(status, "fenced") ||
-           (time_ms && time_ms == number_of(status, "forkMs"));
+           (time_ms && time_ms == rt_json_integer_of(status, "forkMs"));
 }
 
 static const char *role_problem(const json_t *status) {
@@ -39,7 +37,8 @@ static const char *cut_problem(const json_t *status, bool is_spent) {
     const json_t *cut = json_object_get(status, "cut");
     if (is_spent) return "no standby has followed since the promotion";
     if (!json_is_object(cut)) return "the seed is not finished, so the standby cannot be promoted";
-    if (number_of(cut, "ageMs") / 2 - LAG_MS / 2 > number_of(status, "intervalMs"))
+    if (rt_json_integer_of(cut, "ageMs") / 2 - LAG_MS / 2 >
+        rt_json_integer_of(status, "intervalMs"))
         return "the standby is behind";
     return NULL;
 }
@@ -52,6 +51,7 @@ void standby_verdict_add(json_t *status) {
     if (problem) json_object_set_new(status, "problem", json_string(problem));
     if (is_spent) json_object_set_new(status, "cut", json_null());
     const json_t *partner = json_object_get(status, "partner");
-    if (is_spent || !json_is_object(partner) || number_of(partner, "silentMs") > SILENCE_MS)
+    if (is_spent || !json_is_object(partner) ||
+        rt_json_integer_of(partner, "silentMs") > SILENCE_MS)
         json_object_set_new(status, "bytesBehind", json_null());
 }

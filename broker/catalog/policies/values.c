@@ -5,6 +5,7 @@
 
 #include "bookie/client/quorum.h"
 #include "broker/types/topic_settings.h"
+#include "runtime/json/members.h"
 
 // CHECKING VALUES
 
@@ -197,18 +198,14 @@ const struct broker_value_shape broker_value_text_map = {.kind = BROKER_VALUE_MA
 const struct broker_value_shape broker_value_any = {.kind = BROKER_VALUE_OBJECT};
 static const struct broker_value_shape admin_real = {.kind = BROKER_VALUE_REAL};
 
-static int64_t member_int(const json_t *value, const char *name) {
-    return json_integer_value(json_object_get(value, name));
-}
-
 static const struct broker_value_member retention_members[] = {
     {"retentionTimeInMinutes", &broker_value_limit, "0"},
     {"retentionSizeInMB", &broker_value_limit, "0"},
     {0}};
 
 static const char *retention_check(const json_t *value) {
-    bool has_time = member_int(value, "retentionTimeInMinutes") != 0;
-    bool has_size = member_int(value, "retentionSizeInMB") != 0;
+    bool has_time = rt_json_integer_of(value, "retentionTimeInMinutes") != 0;
+    bool has_size = rt_json_integer_of(value, "retentionSizeInMB") != 0;
     if (has_time == has_size) return NULL;
     return "Invalid retention policy: Setting a single time or size limit to 0 is invalid when one "
            "of the limits has a non-zero value. Use the value of -1 instead of 0 to ignore a "
@@ -304,9 +301,9 @@ static const struct broker_value_member persistence_members[] = {
     {0}};
 
 static const char *persistence_check(const json_t *value) {
-    int64_t ensemble = member_int(value, "bookkeeperEnsemble");
-    int64_t writes = member_int(value, "bookkeeperWriteQuorum");
-    int64_t acks = member_int(value, "bookkeeperAckQuorum");
+    int64_t ensemble = rt_json_integer_of(value, "bookkeeperEnsemble");
+    int64_t writes = rt_json_integer_of(value, "bookkeeperWriteQuorum");
+    int64_t acks = rt_json_integer_of(value, "bookkeeperAckQuorum");
     const char *storage =
         json_string_value(json_object_get(value, "managedLedgerStorageClassName"));
     if (storage && *storage && strcmp(storage, "bookkeeper") != 0)

@@ -95,10 +95,8 @@ static enum topic_event_action action_of(const json_t *event) {
 static void name_print(const json_t *about, struct rt_buf *topic) {
     static const char *const parts[] = {"domain", "tenant", "namespace", "topic"};
     static const char *const behind[] = {"://", "/", "/", ""};
-    for (unsigned i = 0; i < 4; i++) {
-        const char *text = json_string_value(json_object_get(about, parts[i]));
-        rt_buf_print(topic, "%s%s", text ? text : "", behind[i]);
-    }
+    for (unsigned i = 0; i < 4; i++)
+        rt_buf_print(topic, "%s%s", rt_json_text_of(about, parts[i]), behind[i]);
 }
 
 static rt_err removal_read(struct rt_bytes key, struct topic_event *event) {

@@ -271,14 +271,10 @@ static void on_names_written(struct meta_record_op *op, rt_err err) {
 static bool names_add(json_t *record) {
     json_t *names = json_object_get(record, noted), *value;
     const char *name;
-    size_t before = json_array_size(names), i;
+    size_t before = json_array_size(names);
     names = json_is_array(names) ? json_incref(names) : json_array();
     json_object_foreach(record, name, value) {
-        const json_t *known = NULL, *item;
-        json_array_foreach(names, i, item) {
-            if (json_is_string(item) && strcmp(json_string_value(item), name) == 0) known = item;
-        }
-        if (!known && strcmp(name, mark) != 0 && strcmp(name, noted) != 0)
+        if (!rt_json_has_text(names, name) && strcmp(name, mark) != 0 && strcmp(name, noted) != 0)
             json_array_append_new(names, json_string(name));
     }
     bool has_new = json_array_size(names) > before;

@@ -181,11 +181,6 @@ static void retry_fire(struct rt_timer *timer) {
 
 // REGISTRATION AND LEADERSHIP of this broker. Both records contain the broker's id.
 
-static const char *id_of(const json_t *record, const char *name) {
-    const char *id = json_string_value(json_object_get(record, name));
-    return id ? id : "";
-}
-
 static bool is_former_seat(const struct broker_claim *claim, const struct meta_record_op *read) {
     (void)claim;
     (void)read;  // any record with this broker's id
@@ -201,7 +196,7 @@ static bool is_former_lead(const struct broker_claim *claim, const struct meta_r
     const struct broker_peers *peers = rt_container_of(claim, struct broker_peers, lead);
     json_t *value = NULL;
     if (rt_json_parse(read->data, &value, NULL)) return false;
-    const char *id = id_of(value, "brokerId");
+    const char *id = rt_json_text_of(value, "brokerId");
     const struct broker_peer *peer = peer_find(peers, rt_bytes_of(id));
     bool is_former = strcmp(id, peers->registration->id) == 0 || (peer && peer->is_former) ||
                      broker_liveness_is_dead(&peers->liveness, read->session) ||
@@ -215,7 +210,7 @@ static void lead_changed(struct broker_claim *claim) {
     json_t *value = NULL;
     const char *id = claim->state == BROKER_CLAIM_HELD ? peers->registration->id : "";
     if (claim->state == BROKER_CLAIM_TAKEN && !rt_json_parse(claim->found, &value, NULL))
-        id = id_of(value, "brokerId");
+        id = rt_json_text_of(value, "brokerId");
     if (id[0] && (!peers->leader || strcmp(peers->leader, id) != 0))
         rt_log_info("broker", "the brokers have a leader id=%s", id);
     rt_free(peers->leader);

@@ -74,8 +74,7 @@ void broker_load_rules_fini(struct broker_load_rules *rules) {
 // Brokers without a failure domain form one together.
 static const char *domain_of(const struct broker_load_rules *rules,
                              const struct broker_load_member *member) {
-    const char *name = json_string_value(json_object_get(rules->domains, member->id));
-    return name ? name : "";
+    return rt_json_text_of(rules->domains, member->id);
 }
 
 static void domains_count(const struct broker_load_rules *rules,

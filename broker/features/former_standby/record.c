@@ -1,5 +1,7 @@
 #include "broker/features/former_standby/record.h"
 
+#include "runtime/json/members.h"
+
 // The offsets of an epoch begin at EPOCH_BASE plus OFFSETS_PER_TICK for each tick.
 #define EPOCH_BASE (INT64_C(1) << 42)
 #define EPOCH_MAX (INT64_C(1) << 37)
@@ -9,16 +11,12 @@
 enum { TICK_MS = 64, OFFSETS_PER_TICK = 1 << 20 };
 enum { UNSAVED_OFFSETS = 1 << 24 };  // from a leap until 0.4 has stored its epoch
 
-static int64_t number_of(const json_t *record, const char *key) {
-    return json_integer_value(json_object_get(record, key));
-}
-
 static bool is_set(const json_t *record, const char *key) {
     return json_is_true(json_object_get(record, key));
 }
 
 static bool is_within(const json_t *record, const char *key, int64_t least, int64_t most) {
-    return number_of(record, key) >= least && number_of(record, key) <= most;
+    return rt_json_integer_of(record, key) >= least && rt_json_integer_of(record, key) <= most;
 }
 
 static int64_t higher_of(int64_t a, int64_t b) {
@@ -42,7 +40,7 @@ bool former_standby_is_valid(const json_t *record) {
 
 // Returns the time since standby mode was first turned on.
 static int64_t ticks_of(const json_t *record, int64_t now_ms) {
-    const int64_t origin_ms = number_of(record, "originMs");
+    const int64_t origin_ms = rt_json_integer_of(record, "originMs");
     const int64_t ticks = origin_ms ? higher_of(now_ms - origin_ms, 0) / TICK_MS : 0;
     return ticks < EPOCH_MAX / 2 ? ticks : EPOCH_MAX / 2;
 }
@@ -65,13 +63,16 @@ bool former_standby_end(json_t *record, int64_t now_ms, bool is_recovered) {
     const bool is_on = rt_json_text_of(record, "active")[0] != '\0';
     if (!is_on && !is_set(record, "isDraining")) return false;
     const bool went_back = is_on && (is_recovered || is_set(record, "isRestored"));
-    const bool is_whole = is_on && !went_back &&
-                          number_of(record, "resumedBeat") == number_of(record, "refilledBeat");
-    const int64_t ticks = ticks_of(record, now_ms), epoch = number_of(record, "epoch");
-    int64_t leap_epoch = number_of(record, "leapEpoch");
+    const bool is_whole =
+        is_on && !went_back &&
+        rt_json_integer_of(record, "resumedBeat") == rt_json_integer_of(record, "refilledBeat");
+    const int64_t ticks = ticks_of(record, now_ms), epoch = rt_json_integer_of(record, "epoch");
+    int64_t leap_epoch = rt_json_integer_of(record, "leapEpoch");
     if (went_back) leap_epoch = higher_of(higher_of(epoch, leap_epoch), ticks) + 3;
-    const int64_t age = number_of(record, "pastBeats") + number_of(record, "beat") % BEAT_LEAP;
-    const int64_t aborts = number_of(record, "aborts") + 1;  // ends a switch that 0.4 still runs
+    const int64_t age =
+        rt_json_integer_of(record, "pastBeats") + rt_json_integer_of(record, "beat") % BEAT_LEAP;
+    const int64_t aborts =
+        rt_json_integer_of(record, "aborts") + 1;  // ends a switch that 0.4 still runs
     members_reset(record);
     json_object_update_new(
         record, json_pack("{s:I, s:I, s:I, s:I, s:b, s:I}", "epoch",
@@ -83,8 +84,8 @@ bool former_standby_end(json_t *record, int64_t now_ms, bool is_recovered) {
 }
 
 struct former_standby_rule former_standby_rule_of(const json_t *record) {
-    return (struct former_standby_rule){.leap_epoch = number_of(record, "leapEpoch"),
-                                        .ignored_floor = number_of(record, "ignoredFloor"),
+    return (struct former_standby_rule){.leap_epoch = rt_json_integer_of(record, "leapEpoch"),
+                                        .ignored_floor = rt_json_integer_of(record, "ignoredFloor"),
                                         .was_promoted = is_set(record, "wasPromoted")};
 }
 

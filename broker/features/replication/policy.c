@@ -1,7 +1,5 @@
 #include "broker/features/replication/policy.h"
 
-#include <string.h>
-
 #include "proto/protobuf/protobuf.h"
 #include "proto/pulsar/metadata_fields.h"
 
@@ -44,20 +42,13 @@ bool replication_policy_is_known(const struct replication_policy *policy, const 
 }
 
 bool replication_policy_has(const struct replication_policy *policy, const char *cluster) {
-    size_t i;
-    const json_t *name;
-    json_array_foreach(policy->clusters, i, name) {
-        if (json_is_string(name) && strcmp(json_string_value(name), cluster) == 0) return true;
-    }
-    return false;
+    return rt_json_has_text(policy->clusters, cluster);
 }
 
 bool replication_tenant_allows(struct rt_bytes tenant, const char *cluster) {
     json_t *record = NULL;
     if (rt_json_parse(tenant, &record, NULL)) return false;
-    const struct replication_policy allowed = {.clusters =
-                                                   json_object_get(record, "allowedClusters")};
-    bool allows = replication_policy_has(&allowed, cluster);
+    bool allows = rt_json_has_text(json_object_get(record, "allowedClusters"), cluster);
     json_decref(record);
     return allows;
 }

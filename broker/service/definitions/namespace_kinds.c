@@ -7,6 +7,7 @@
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/manage/management.h"
 #include "broker/service/manage/steps.h"
+#include "runtime/json/members.h"
 
 // Where the definitions of a kind are in the record.
 struct layout {
@@ -163,12 +164,6 @@ static void view_close(struct broker_definition_worker *worker) {
     view_free(self);
 }
 
-static json_t *member_get_or_add(json_t *outer, const char *name) {
-    if (!json_is_object(json_object_get(outer, name)))
-        json_object_set_new(outer, name, json_object());
-    return json_object_get(outer, name);
-}
-
 static void member_put(json_t *object, const char *name, json_t *value) {
     if (value)
         json_object_set(object, name, value);
@@ -202,7 +197,7 @@ static rt_err setting_put(json_t *record, const struct broker_definition_worker 
     json_t *pair = json_pack("{sO*}", worker->key, worker->value);
     rt_err err = broker_queue_properties_check(&space, pair, BROKER_QUEUE_OF_TOPICS, why);
     json_decref(pair);
-    if (!err) member_put(member_get_or_add(record, "properties"), worker->key, worker->value);
+    if (!err) member_put(rt_json_object_ensure(record, "properties"), worker->key, worker->value);
     return err;
 }
 
@@ -279,8 +274,9 @@ static rt_err grant_put(json_t *record, const struct broker_definition_worker *w
                                strcmp(member, "subscription_auth_roles") == 0);
     is_valid = is_valid && (!worker->value || json_is_true(worker->value));
     if (is_valid) {
-        json_t *outer = member_get_or_add(member_get_or_add(record, "auth_policies"), member);
-        json_t *lists = topic ? member_get_or_add(outer, topic) : outer;
+        json_t *outer =
+            rt_json_object_ensure(rt_json_object_ensure(record, "auth_policies"), member);
+        json_t *lists = topic ? rt_json_object_ensure(outer, topic) : outer;
         list_put(lists, name, item, worker->value != NULL);
         if (topic && !json_object_size(lists)) json_object_del(outer, topic);
     }

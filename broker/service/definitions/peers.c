@@ -230,17 +230,13 @@ static void cluster_read(struct peer *self) {
     if (err) *cluster = (struct replication_cluster_data){0};
 }
 
-static const char *record_text_of(const struct definitions_space *space, const char *name) {
-    const char *text = json_string_value(json_object_get(space->all->clusters, name));
-    return text ? text : "";
-}
-
 static void peer_open(struct definitions_space *space, const char *name) {
     struct peer *self = RT_NEW(struct peer);
     self->service = space->all->service;
     self->space = space;
     self->name = rt_arena_text(&self->arena, rt_bytes_of(name));
-    self->record_text = rt_arena_text(&self->arena, rt_bytes_of(record_text_of(space, name)));
+    self->record_text =
+        rt_arena_text(&self->arena, rt_bytes_of(rt_json_text_of(space->all->clusters, name)));
     self->unsent = json_object();
     self->flying = json_object();
     self->refused = json_object();
@@ -273,7 +269,7 @@ void definitions_peers_update(struct definitions_space *space) {
         struct peer *peer = rt_container_of(node, struct peer, link);
         next = node->next;
         if (!space->is_keeper || !rt_json_has_text(space->clusters, peer->name) ||
-            strcmp(peer->record_text, record_text_of(space, peer->name)) != 0)
+            strcmp(peer->record_text, rt_json_text_of(space->all->clusters, peer->name)) != 0)
             peer_close(peer);
     }
     for (size_t i = 0; space->is_keeper && i < json_array_size(space->clusters); i++) {

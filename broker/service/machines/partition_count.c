@@ -8,6 +8,7 @@
 #include "broker/service/first_records.h"
 #include "meta/client/records_mount.h"
 #include "runtime/json/json.h"
+#include "runtime/json/members.h"
 
 #define PROPERTY "geminga.keyPartitions"
 
@@ -25,9 +26,7 @@ static rt_err record_parse(struct rt_bytes record, uint32_t *partitions, struct 
     json_t *value = NULL;
     if (whole.is_deleted) return RT_EAGAIN;
     if (!whole.count || rt_json_parse(record, &value, NULL)) return RT_ECORRUPT;
-    if (!json_is_object(json_object_get(value, "properties")))
-        json_object_set_new(value, "properties", json_object());
-    json_t *properties = json_object_get(value, "properties");
+    json_t *properties = rt_json_object_ensure(value, "properties");
     const char *text = json_string_value(json_object_get(properties, PROPERTY));
     unsigned long long count = text ? strtoull(text, NULL, 10) : whole.count;
     if (!text) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/service/manage/operations.h"
+#include "runtime/json/members.h"
 
 // READING
 
@@ -54,12 +55,6 @@ const struct manage_operation manage_list_grants = {.run = listing_run};
 
 // CHANGING
 
-static json_t *member_get_or_add(json_t *outer, const char *name) {
-    if (!json_is_object(json_object_get(outer, name)))
-        json_object_set_new(outer, name, json_object());
-    return json_object_get(outer, name);
-}
-
 // Removes `item` from the list `name` of `lists`. An empty list is not kept.
 static void list_remove(json_t *lists, const char *name, const json_t *item) {
     json_t *list = json_object_get(lists, name);
@@ -74,10 +69,11 @@ static void grant_remove(json_t *auth, const json_t *grant) {
     const char *topic = json_string_value(json_object_get(grant, "topic"));
     const char *subscription = json_string_value(json_object_get(grant, "subscription"));
     if (subscription)
-        return list_remove(member_get_or_add(auth, "subscription_auth_roles"), subscription, role);
-    json_t *topics = member_get_or_add(auth, "destination_auth");
-    json_t *roles =
-        topic ? member_get_or_add(topics, topic) : member_get_or_add(auth, "namespace_auth");
+        return list_remove(rt_json_object_ensure(auth, "subscription_auth_roles"), subscription,
+                           role);
+    json_t *topics = rt_json_object_ensure(auth, "destination_auth");
+    json_t *roles = topic ? rt_json_object_ensure(topics, topic)
+                          : rt_json_object_ensure(auth, "namespace_auth");
     list_remove(roles, json_string_value(role), json_object_get(grant, "action"));
     if (topic && !json_object_size(roles)) json_object_del(topics, topic);
 }
@@ -86,7 +82,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     const json_t *grants = job->request->value;
     for (size_t i = 0; i < json_array_size(grants); i++)
-        grant_remove(member_get_or_add(record, "auth_policies"), json_array_get(grants, i));
+        grant_remove(rt_json_object_ensure(record, "auth_policies"), json_array_get(grants, i));
     json_decref(job->result->value);
     job->result->value = grants_list(record);
     return true;

@@ -2,6 +2,7 @@
 // admin API, so this broker calls its own admin API for that.
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
+#include "runtime/json/members.h"
 
 // LISTING. `scratch` has the tenants.
 
@@ -96,12 +97,8 @@ const struct manage_operation manage_change_namespace = {.run = change_run};
 // PROPERTIES
 
 static bool properties_change(struct broker_steps *steps, json_t *record) {
-    json_t *properties = json_object_get(record, "properties"), *value;
+    json_t *properties = rt_json_object_ensure(record, "properties"), *value;
     const char *key;
-    if (!json_is_object(properties)) {
-        properties = json_object();
-        json_object_set_new(record, "properties", properties);
-    }
     json_object_foreach(manage_job_of(steps)->request->value, key, value) {
         if (json_is_string(value))
             json_object_set(properties, key, value);

@@ -204,21 +204,12 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
     if (broker_steps_path(steps, "/admin/clusters")) broker_steps_list(steps, on_clusters);
 }
 
-static bool names_global(const json_t *clusters) {
-    size_t i;
-    const json_t *item;
-    json_array_foreach(clusters, i, item) {
-        if (strcmp(json_string_value(item), "global") == 0) return true;
-    }
-    return false;
-}
-
 static void names_check(struct manage_job *job) {
     const struct policy_check *check = job->policy_check;
-    if (names_global(check->clusters[0]))
+    if (rt_json_has_text(check->clusters[0], "global"))
         return manage_refuse(job, BROKER_MANAGE_INVALID,
                              "Cannot specify global in the list of replication clusters");
-    if (names_global(check->clusters[1]))
+    if (rt_json_has_text(check->clusters[1], "global"))
         return manage_refuse(job, BROKER_MANAGE_INVALID,
                              "Cannot specify global in the list of allowed clusters");
     if (!check->clusters[0] && !check->clusters[1]) return group_check(job);

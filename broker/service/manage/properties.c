@@ -9,6 +9,7 @@
 #include "broker/service/manage/topic_walk.h"
 #include "broker/topic/properties.h"
 #include "meta/client/size_limit.h"
+#include "runtime/json/members.h"
 
 struct property_job {
     struct manage_job job;
@@ -207,10 +208,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
         return false;
     }
     if (!is_removal(job) && !properties_fit(job, properties)) return false;
-    if (!json_is_object(properties)) {
-        properties = json_object();
-        json_object_set_new(record, "properties", properties);
-    }
+    properties = rt_json_object_ensure(record, "properties");
     if (is_removal(job))
         json_object_del(properties, key);
     else

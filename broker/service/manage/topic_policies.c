@@ -15,6 +15,7 @@
 #include "broker/service/manage/topic_walk.h"
 #include "broker/storage/log/shadow_record.h"
 #include "broker/topic/log_rules.h"
+#include "runtime/json/members.h"
 
 struct policy_job {
     struct manage_job job;
@@ -69,11 +70,7 @@ static json_t *member_get(const struct broker_policy *policy, const json_t *reco
 }
 
 static void quota_set(struct manage_job *job, json_t *record, json_t *value) {
-    json_t *quotas = json_object_get(record, "backLogQuotaMap");
-    if (!json_is_object(quotas)) {
-        quotas = json_object();
-        json_object_set_new(record, "backLogQuotaMap", quotas);
-    }
+    json_t *quotas = rt_json_object_ensure(record, "backLogQuotaMap");
     if (value)
         json_object_set(quotas, quota_kind_of(job), value);
     else
@@ -81,11 +78,7 @@ static void quota_set(struct manage_job *job, json_t *record, json_t *value) {
 }
 
 static void subscription_set(struct manage_job *job, json_t *record, json_t *value) {
-    json_t *all = json_object_get(record, "subscriptionPolicies");
-    if (!json_is_object(all)) {
-        all = json_object();
-        json_object_set_new(record, "subscriptionPolicies", all);
-    }
+    json_t *all = rt_json_object_ensure(record, "subscriptionPolicies");
     if (value)
         json_object_set_new(all, job->request->subscription,
                             json_pack("{s:O}", "dispatchRate", value));

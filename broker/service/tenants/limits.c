@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "runtime/json/members.h"
+
 static const char member[] = "gemingaLimits";
 static const char *const names[RT_QUOTA_KINDS] = {[RT_QUOTA_TOPICS] = "topics",
                                                   [RT_QUOTA_CONNECTIONS] = "connections",
@@ -31,9 +33,7 @@ rt_err broker_tenant_limits_change(json_t *record, json_t *changes, struct rt_wh
     const char *name;
     json_t *value;
     if (!json_is_object(changes)) return rt_why_set(why, RT_EINVAL, "The body must be an object");
-    if (!json_is_object(json_object_get(record, member)))
-        json_object_set_new(record, member, json_object());
-    json_t *limits = json_object_get(record, member);
+    json_t *limits = rt_json_object_ensure(record, member);
     json_object_foreach(changes, name, value) {
         if (!is_known(name))
             return rt_why_set(why, RT_EINVAL, "The limits are topics, connections and storedBytes");

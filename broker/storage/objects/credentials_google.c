@@ -5,7 +5,7 @@
 #include "broker/storage/objects/credentials_private.h"
 #include "broker/storage/objects/text.h"
 #include "runtime/digest/sha256.h"
-#include "runtime/json/json.h"
+#include "runtime/json/members.h"
 #include "runtime/text/base64.h"
 
 #define SCOPE "https://www.googleapis.com/auth/devstorage.read_write"
@@ -18,8 +18,8 @@ static void token_parse(struct credentials *credentials) {
     struct credential_keys *found = &credentials->found;
     json_t *answer = NULL;
     rt_err err = rt_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL);
-    const char *token = err ? NULL : json_string_value(json_object_get(answer, "access_token"));
-    uint64_t life_s = (uint64_t)json_integer_value(json_object_get(answer, "expires_in"));
+    const char *token = err ? NULL : rt_json_string_of(answer, "access_token");
+    uint64_t life_s = rt_json_count_of(answer, "expires_in");
     if (token) {
         found->token = rt_strdup(token);
         found->expires_ms = rt_machine_wall_ns(credentials->machine) / RT_NS_PER_MS + life_s * 1000;
@@ -47,9 +47,9 @@ static void on_account_reply(struct credentials *credentials, rt_err err) {
 // key.
 static rt_err assertion_add(struct credentials *credentials, const json_t *account,
                             struct rt_buf *out) {
-    const char *email = json_string_value(json_object_get(account, "client_email"));
-    const char *key = json_string_value(json_object_get(account, "private_key"));
-    const char *audience = json_string_value(json_object_get(account, "token_uri"));
+    const char *email = rt_json_string_of(account, "client_email");
+    const char *key = rt_json_string_of(account, "private_key");
+    const char *audience = rt_json_string_of(account, "token_uri");
     if (!email || !key || !audience) return RT_EINVAL;
     json_int_t now_s = (json_int_t)(rt_machine_wall_ns(credentials->machine) / RT_NS_PER_S);
     json_t *claims = json_pack("{s:s, s:s, s:s, s:I, s:I}", "iss", email, "scope", SCOPE, "aud",
@@ -79,7 +79,7 @@ static rt_err account_send(struct credentials *credentials, const json_t *accoun
         return rt_why_set(&credentials->why, RT_EACCESS, "%s is not the key of a service account",
                           credentials->path);
     }
-    const char *url = json_string_value(json_object_get(account, "token_uri"));
+    const char *url = rt_json_string_of(account, "token_uri");
     credentials->headers[0] = "Content-Type: application/x-www-form-urlencoded";
     credentials->fetch =
         (struct rt_fetch){.method = "POST",
