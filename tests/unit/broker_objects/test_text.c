@@ -102,9 +102,16 @@ Test(text, times_are_read_and_printed) {
         text_print_http_time(&out, cases[i].s * 1000);
         expect_text(&out, cases[i].http);
     }
-    static const char *const wrong[] = {
-        "",         "2026", "2026-13-01T00:00:00Z", "2026-02-29T00:00:00Z", "2026-01-01T24:00:00Z",
-        "yesterday"};
+    static const char *const wrong[] = {"",
+                                        "2026",
+                                        "2026-13-01T00:00:00Z",
+                                        "2026-02-29T00:00:00Z",
+                                        "2026-01-01T24:00:00Z",
+                                        "yesterday",
+                                        "2026-01-01T00:00",
+                                        "Thu, 24 Dez 2026 08:05:00 GMT",
+                                        "Thu, 24 Dec 2026 08:05:00",
+                                        "Sun, 29 Feb 2026 08:05:00 GMT"};
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         cr_expect_eq(text_parse_iso_time(wrong[i]), 0, "%s", wrong[i]);
         cr_expect_eq(text_parse_http_time(wrong[i]), 0, "%s", wrong[i]);
