@@ -9,7 +9,7 @@
 #include "runtime/mem.h"
 
 #define MIB (1024.0 * 1024)
-enum { FILE_SIZE_MAX = 256 << 10, PATH_SIZE = 128, TICKS_PER_S = 100, PAGE_SIZE_BYTES = 4096 };
+enum { FILE_SIZE_MAX = 256 << 10, TICKS_PER_S = 100, PAGE_SIZE_BYTES = 4096 };
 
 // PARSING
 

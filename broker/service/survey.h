@@ -28,9 +28,6 @@ struct broker_record_watch {
     // Called at most once after a successful `read`: the record may have changed. May be NULL.
     void (*changed)(struct broker_record_watch *watch);
     bool awaits_space;  // `read` succeeds only when broker_survey_namespace_properties() knows them
-    // The topic matters only if a consumer has subscribed to all its partitions in this cluster.
-    // Then RT_ENOTFOUND does not wait for a shared configuration store.
-    bool only_if_subscribed;
     struct record_reader *reader;  // private
 };
 // `name` is persistent, and no partition. The caller always ends the watch, also from a callback.

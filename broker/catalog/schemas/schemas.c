@@ -114,7 +114,6 @@ static void version_drop(struct broker_schema_op *op, rt_err err) {
     }
     locator->versions = left;
     locator->version_count = count;
-    op->has_lost = true;
     op->at = op->alive;
     op->count = 0;
     op->refusal = RT_OK;
@@ -192,7 +191,7 @@ static void on_locator(struct meta_record_op *record, rt_err err) {
     op->node_version = record->version;
     op->node_made_zxid = record->made_zxid;
     op->alive = op->count = 0;
-    op->compares = op->has_lost = false;
+    op->compares = false;
     op->refusal = RT_OK;
     *locator = (struct proto_schema_locator){.latest = {.version = -1}};
     if (!err)

@@ -66,7 +66,6 @@ struct broker_schema_op {
     int64_t node_made_zxid;
     bool has_node, is_numbered;
     size_t alive, at;  // at: the version that is being read
-    bool has_lost;     // versions with lost ledgers were removed from the locator
     bool compares;     // no version has the same hash, so definitions are compared
     // RT_OK: compatible with the versions that were compared so far. Otherwise `why` has the
     // reason.

@@ -171,7 +171,8 @@ void coord_changes_remove_group(struct coord_changes *changes) {
     group_remove(changes, UINT64_MAX);
 }
 
-void coord_changes_remove_former(struct coord_changes *changes, uint64_t end_ms) {
+// Removes the records of the group's kind, and the other records that were stored until `end_ms`.
+static void former_records_remove(struct coord_changes *changes, uint64_t end_ms) {
     group_remove(changes, end_ms);
     section_remove(changes, COORD_SECTION_CONFIGS, end_ms);
 }
@@ -220,6 +221,6 @@ void coord_group_end_former(struct coord_group *group) {
     coord_group_set_kind(group, NULL);
     if (group->groups->protocol.fail_calls) group->groups->protocol.fail_calls(group);
     struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
-    coord_changes_remove_former(changes, end_ms);
+    former_records_remove(changes, end_ms);
     RT_IGNORE(coord_changes_store(changes, NULL));  // the next call or review repeats it
 }

@@ -34,8 +34,6 @@ void coord_changes_remove_offset(struct coord_changes *changes, const struct coo
 void coord_changes_release_name(struct coord_changes *changes);
 void coord_changes_remove_group(struct coord_changes *changes);  // all but its configs
 void coord_changes_remove_kinds(struct coord_changes *changes);  // the records of all kinds
-// Removes the records of the group's kind, and the other records that were stored until `end_ms`.
-void coord_changes_remove_former(struct coord_changes *changes, uint64_t end_ms);
 // Appends the remaining changes, like broker_machine_append(), and ends their use. `write` may be
 // NULL.
 rt_err coord_changes_store(struct coord_changes *changes, struct broker_machine_write *write);

@@ -7,7 +7,7 @@
 
 // EVENTS
 
-void broker_relay_event_free(struct broker_relay_event *event) {
+static void event_free(struct broker_relay_event *event) {
     if (event->kind == RELAY_DELIVERED) rt_slice_drop(&event->delivery.entry);
     rt_arena_fini(&event->arena);
     rt_free(event);
@@ -19,7 +19,7 @@ static void on_event_arrived(struct rt_task *task) {
     bool is_last = event->kind == RELAY_RELEASED;
     if (!relay->is_detached || is_last || event->kind == RELAY_ANSWERED)
         relay->owner->notify(relay->owner, event);
-    broker_relay_event_free(event);
+    event_free(event);
     if (!is_last) return;
     assert(relay->is_detached);
     broker_service_unref(relay->near);

@@ -162,7 +162,6 @@ void broker_relay_event_set_refusal(struct broker_relay_event *event,
 struct broker_relay_event *broker_relay_event_closed(struct broker_relay *relay,
                                                      const struct service_closure *closure);
 void broker_relay_event_post(struct broker_relay_event *event);  // the near end frees it
-void broker_relay_event_free(struct broker_relay_event *event);
 void broker_relay_post_refusal(void *relay, const struct broker_refusal *refusal);
 void broker_relay_release(struct broker_relay *relay);
 

@@ -80,7 +80,6 @@ static struct client_producer_options options_convert(const struct broker_writer
             options->hashing == BROKER_KEY_HASH_JAVA ? CLIENT_HASH_JAVA : CLIENT_HASH_MURMUR3,
         .routing = options->uses_one_partition ? CLIENT_ROUTE_SINGLE : CLIENT_ROUTE_ROUND_ROBIN,
         .no_batching = !options->batches,
-        .batch_by_key = options->batches_by_key,
         .batch_messages_max = options->batch_messages_max,
         .batch_delay_us = options->batch_delay_us,
         .chunking = options->chunks,

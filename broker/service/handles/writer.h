@@ -40,7 +40,6 @@ struct broker_writer_options {
     enum broker_key_hash hashing;  // chooses the partition of a message with a key
     bool uses_one_partition;       // for messages without a key [all in turn]
     bool batches;                  // [each message is an entry]
-    bool batches_by_key;           // a batch has messages of one key, as Key_Shared needs
     uint32_t batch_messages_max;   // [1000]
     uint64_t batch_delay_us;       // [1000]
     bool chunks;                   // splits messages that are larger than the broker accepts

@@ -83,12 +83,6 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!self->watch) reader_maybe_free(self);
 }
 
-static void on_first_partition(struct meta_record_op *op, rt_err err) {
-    struct record_reader *self = rt_container_of(op, struct record_reader, op);
-    self->doubts_absence = err != RT_ENOTFOUND;
-    on_record(op, RT_ENOTFOUND);
-}
-
 static void on_synced(struct meta_record_op *op, rt_err err) {
     struct record_reader *self = rt_container_of(op, struct record_reader, op);
     struct meta_records *records = broker_service_records(self->service);
@@ -98,11 +92,6 @@ static void on_synced(struct meta_record_op *op, rt_err err) {
         self->doubts_absence = !broker_partitions_are_current(records);
         return meta_record_follow(records, op, rt_buf_bytes(&self->log_path), &self->arena, NULL,
                                   on_synced);
-    }
-    if (err == RT_ENOTFOUND && self->doubts_absence && self->watch->only_if_subscribed) {
-        rt_buf_print(&self->log_path, "-partition-0");
-        return meta_record_follow(records, op, rt_buf_bytes(&self->log_path), &self->arena, NULL,
-                                  on_first_partition);
     }
     if (err || !self->watch->changed) return on_record(op, err);
     self->has_watched = true;

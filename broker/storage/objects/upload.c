@@ -6,7 +6,7 @@
 
 #include "broker/storage/objects/store.h"
 
-enum { SLOTS = 3, TAG_SIZE = 128 };
+enum { SLOTS = 3 };
 
 // A part. Its memory is reused for later parts.
 struct part {

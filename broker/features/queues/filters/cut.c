@@ -63,7 +63,9 @@ rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *lay
     return err;
 }
 
-uint32_t filter_padded_count(uint32_t count) {
+// Returns the size of a padded batch: `count` + 1 if possible. The extra filler's bit distinguishes
+// its `ack_set` from that of a cut batch.
+static uint32_t padded_count(uint32_t count) {
     return count + (count < FILTER_MESSAGES_MAX);
 }
 
@@ -72,7 +74,7 @@ rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *sho
     static const uint8_t filler[] = {
         0, 0, 0, 4, PROTO_SINGLE_PAYLOAD_SIZE << 3, 0, PROTO_SINGLE_COMPACTED_OUT << 3, 1};
     struct rt_buf plain = {0}, fields = {0};
-    uint32_t count = filter_padded_count(batch->count);
+    uint32_t count = padded_count(batch->count);
     for (uint32_t i = 0; i < count; i++) {
         bool is_shown = i < batch->count && filter_mask_has(shown, i);
         rt_buf_append(&plain,

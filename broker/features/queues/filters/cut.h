@@ -11,13 +11,9 @@
 // cannot be decoded.
 rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *layout,
                   struct rt_buf *out);
-// Like filter_cut, but the messages of `shown` keep their indexes. The batch has
-// filter_padded_count messages; all other places hold empty fillers, marked as removed by a
-// compaction.
+// Like filter_cut, but the messages of `shown` keep their indexes. The batch has one more message
+// if possible; all other places hold empty fillers, marked as removed by a compaction.
 rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *shown,
                   struct rt_buf *out);
-// Returns the size of a padded batch: `count` + 1 if possible. The extra filler's bit distinguishes
-// its `ack_set` from that of a cut batch.
-uint32_t filter_padded_count(uint32_t count);
 
 #endif

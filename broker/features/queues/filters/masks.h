@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 // Listeners refuse an `ack_set` for a larger batch.
-enum { FILTER_MESSAGES_MAX = 1 << 16, FILTER_WORDS_MAX = FILTER_MESSAGES_MAX / 64 };
+enum { FILTER_MESSAGES_MAX = 1 << 16 };
 
 static inline size_t filter_mask_words(uint32_t count) {
     return ((size_t)count + 63) / 64;
