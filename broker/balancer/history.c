@@ -5,7 +5,6 @@
 
 #include "broker/cluster/owners/bundles.h"
 #include "broker/cluster/placement/averages.h"
-#include "runtime/log.h"
 
 static const char bundles_root[] = "/loadbalance/bundle-data",
                   brokers_root[] = "/loadbalance/broker-time-average";

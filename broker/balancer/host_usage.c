@@ -1,6 +1,5 @@
 #include "broker/balancer/host_usage.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -8,7 +8,6 @@
 // some seconds is answered with 202, and repeated. The pin and the copy of the metadata are opened
 // at the first request, and end when the standby falls silent.
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "bookie/client/archive.h"

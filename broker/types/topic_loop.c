@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/records/partitions.h"
 #include "runtime/hash.h"
 
 unsigned broker_namespace_shard(struct rt_bytes space, unsigned shard_count) {

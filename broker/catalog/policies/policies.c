@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "broker/catalog/policies/apply.h"
-#include "broker/records/partitions.h"
 
 enum { POST = BROKER_POLICY_POST, PUT = BROKER_POLICY_PUT, DELETE = BROKER_POLICY_DELETE };
 

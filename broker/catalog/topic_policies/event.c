@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "broker/records/partitions.h"
-
 static const char global_prefix[] = "__G__";
 
 void topic_event_key(const struct broker_name *topic, bool is_global, struct rt_buf *key) {

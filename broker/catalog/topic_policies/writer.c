@@ -1,6 +1,5 @@
 // Changes policies: one event after the other. As in Pulsar an event has all policies of a topic,
 // so a change begins with the newest ones, and ends when the reader has passed the event.
-#include <string.h>
 
 #include "broker/catalog/topic_policies/internal.h"
 

@@ -1,7 +1,5 @@
 #include "broker/cluster/unit_table/loads.h"
 
-#include <string.h>
-
 #include "broker/cluster/placement/weights.h"
 #include "broker/cluster/unit_table/topic_reader.h"
 #include "broker/cluster/unit_table/topic_writer.h"

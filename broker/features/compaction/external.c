@@ -3,7 +3,6 @@
 // acknowledges with the ledger's id.
 #include "broker/features/compaction/compaction.h"
 #include "broker/storage/log/thinning.h"
-#include "runtime/log.h"
 
 static void on_checked(struct broker_ownership_check *check, rt_err err) {
     struct broker_compaction *self = rt_container_of(check, struct broker_compaction, check);

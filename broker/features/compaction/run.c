@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "runtime/log.h"
-
 enum { KEY_BYTES_MIN = 1 << 20 };
 
 static struct broker_compaction_run *run_of(struct broker_compaction_stream *stream) {

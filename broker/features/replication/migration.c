@@ -1,7 +1,5 @@
 #include "broker/features/replication/migration.h"
 
-#include <string.h>
-
 #include "broker/features/features.h"
 #include "broker/features/replication/replication.h"
 #include "broker/records/follower.h"

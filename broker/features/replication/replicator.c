@@ -1,8 +1,6 @@
 #include "broker/features/replication/replicator.h"
 
-#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "broker/features/replication/copy_doubt.h"
 #include "broker/features/replication/positions/lacks.h"

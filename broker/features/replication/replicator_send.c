@@ -1,6 +1,5 @@
 // The sending side of a replicator: an entry from the decision to send it to the other cluster's
 // receipt.
-#include <assert.h>
 #include <stdio.h>
 
 #include "broker/forms/version.h"

@@ -1,7 +1,5 @@
 #include "broker/features/replication/shadows.h"
 
-#include <string.h>
-
 extern const struct broker_feature_kind
     broker_feature_shadows;  // declared in broker/features/features.h
 

@@ -1,7 +1,6 @@
 #include "broker/features/replication/standstill.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "runtime/log.h"
 #include "runtime/loop.h"

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 
-#include "runtime/codec.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/hash.h"
 #include "runtime/text/hex.h"

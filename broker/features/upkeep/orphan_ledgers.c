@@ -1,6 +1,5 @@
 // The sweep over all ledgers. orphans.h numbers its rules.
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "broker/names/internal_clients.h"

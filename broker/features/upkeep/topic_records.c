@@ -1,7 +1,6 @@
 #include "broker/features/upkeep/topic_records.h"
 
 #include "broker/catalog/schemas/schemas.h"
-#include "broker/records/partitions.h"
 #include "runtime/json/json.h"
 #include "runtime/log.h"
 

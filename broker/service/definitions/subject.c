@@ -1,7 +1,5 @@
 #include "broker/service/definitions/subject.h"
 
-#include <string.h>
-
 #include "broker/service/queue_names.h"
 #include "broker/topic/topic.h"
 

@@ -3,7 +3,6 @@
 #include <assert.h>
 
 #include "broker/service/handles/relay.h"
-#include "runtime/machine.h"
 
 enum { WINDOW_BYTES = 8 << 20 };
 

@@ -2,7 +2,6 @@
 #include "broker/service/handles/writer.h"
 
 #include <assert.h>
-#include <inttypes.h>
 
 #include "broker/features/replication/remote_topic.h"
 #include "broker/service/handles/conversions.h"

@@ -10,7 +10,6 @@
 
 #include "broker/auth/auth.h"
 #include "broker/auth/tables/tables.h"
-#include "broker/names/internal_clients.h"
 #include "broker/names/tenant.h"
 #include "broker/service/identity/asking.h"
 #include "broker/topic/topic.h"

@@ -1,6 +1,5 @@
 // One check of a permission against the records of tenant and namespace.
 #include <assert.h>
-#include <string.h>
 
 #include "broker/auth/auth.h"
 #include "broker/auth/copies.h"

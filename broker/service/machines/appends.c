@@ -6,7 +6,6 @@
 #include "broker/features/compaction/compaction.h"
 #include "broker/service/machines/internal.h"
 #include "client/batching.h"
-#include "runtime/machine.h"
 #include "runtime/utf8.h"
 
 // The space in an entry for its metadata, and for the record BROKER_MACHINE_ORIGIN.

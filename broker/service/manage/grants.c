@@ -1,5 +1,4 @@
 // The permissions of a namespace as one list, for protocols that have access control lists.
-#include <string.h>
 
 #include "broker/service/manage/operations.h"
 #include "runtime/json/members.h"

@@ -2,16 +2,14 @@
 // offset, be64 earliest birth, be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
+#include "broker/features/offsets/offsets.h"
+#include "broker/features/replication/positions/positions.h"
 #include "broker/names/kafka.h"
 #include "broker/names/mirrors.h"
 #include "broker/names/restored_topics.h"
-#include "broker/features/offsets/offsets.h"
-#include "broker/features/replication/positions/positions.h"
-#include "broker/records/partitions.h"
 #include "broker/service/mirrors/log_start.h"
 #include "broker/service/rpc/remote.h"
 #include "broker/storage/log/cursor_numbers.h"
-#include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
 
 enum { PENDING = REPLICATION_GROUP_ADVANCES | REPLICATION_GROUP_GOES_BACK };

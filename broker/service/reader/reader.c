@@ -3,7 +3,6 @@
 #include <assert.h>
 
 #include "broker/names/internal_clients.h"
-#include "broker/topic/allowance.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
 

@@ -1,6 +1,5 @@
 #include "broker/service/transactions/outcomes.h"
 
-#include "broker/records/partitions.h"
 #include "broker/service/identity.h"
 #include "broker/service/rpc/remote.h"
 

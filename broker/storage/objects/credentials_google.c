@@ -1,9 +1,7 @@
 // Credentials for Google's store: a token for an hour, in exchange for a request that the key of a
 // service account has signed, or from the metadata service of an instance or pod.
-#include <string.h>
 
 #include "broker/storage/objects/credentials_private.h"
-#include "broker/storage/objects/text.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/json/members.h"
 #include "runtime/text/base64.h"

@@ -9,8 +9,6 @@
 // says that an object does not exist, and nothing is written, since that would go to the disk below
 // the share. It has a line with an id for each cluster that uses the folder (struct object_mark). A
 // store that was opened without an id takes any mark, and makes one with its first write.
-#include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,4 @@
 #include <assert.h>
-#include <string.h>
 
 #include "broker/storage/objects/control.h"
 #include "broker/storage/objects/store.h"

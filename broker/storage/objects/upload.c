@@ -2,7 +2,6 @@
 // object of a single part is written with one request; an upload starts when the first part is
 // full.
 #include <assert.h>
-#include <string.h>
 
 #include "broker/storage/objects/store.h"
 

@@ -1,6 +1,5 @@
 #include "broker/storage/offload/upload.h"
 
-#include <assert.h>
 #include <inttypes.h>
 
 #include "runtime/mem.h"

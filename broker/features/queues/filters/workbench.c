@@ -3,7 +3,6 @@
 #include <assert.h>
 
 #include "broker/features/queues/filters/cut.h"
-#include "runtime/machine.h"
 
 enum {
     OPENED_MAX = 8,

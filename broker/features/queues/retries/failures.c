@@ -1,6 +1,5 @@
 // Handles an entry that has failed: it is counted and kept back, its record is stored, and then it
 // waits until its retry is due or its copy is in the dead-letter topic.
-#include <assert.h>
 
 #include "broker/features/queues/retries/retrying.h"
 #include "broker/features/replication/replication.h"

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/names/mirrors.h"
 #include "broker/features/replication/markers.h"
 #include "broker/features/replication/policy.h"
 #include "broker/features/replication/positions/lacks.h"
