@@ -170,8 +170,7 @@ static void on_pinned(struct backup_host *host) {
 static void retry_later(struct backup_service *self) {
     const struct rt_backoff pauses = {RT_RETRY_LONG.first_ms,
                                       self->options.config->backup.interval_s * 1000};
-    self->retry_ns = rt_loop_now(self->loop) +
-                     rt_backoff_ns(pauses, ++self->failures, rt_loop_random(self->loop));
+    self->retry_ns = rt_loop_now(self->loop) + rt_retry_ns(self->loop, pauses, ++self->failures);
 }
 
 // Records the result of an attempt. Ignores RT_EBUSY, which means that another backup is running.

@@ -80,8 +80,7 @@ static void failure_record(struct peer *self, const char *why) {
     if (is_lasting)
         rt_log_warn("broker", "definitions are not replicated namespace=%s cluster=%s why=%s",
                     self->space->name, self->name, why);
-    rt_timer_after(&self->timer,
-                   rt_backoff_ns(retries, self->failures, rt_loop_random(self->service->loop)));
+    rt_timer_backoff(&self->timer, retries, self->failures);
 }
 
 static void on_timer(struct rt_timer *timer) {
