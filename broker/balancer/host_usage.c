@@ -1,6 +1,5 @@
 #include "broker/balancer/host_usage.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +8,7 @@
 #include "runtime/mem.h"
 
 #define MIB (1024.0 * 1024)
-enum { FILE_SIZE_MAX = 256 << 10, PATH_SIZE = 128, TICKS_PER_S = 100, PAGE_SIZE_BYTES = 4096 };
+enum { FILE_SIZE_MAX = 256 << 10, TICKS_PER_S = 100, PAGE_SIZE_BYTES = 4096 };
 
 // PARSING
 

@@ -2,7 +2,6 @@
 #include "broker/service/handles/writer.h"
 
 #include <assert.h>
-#include <inttypes.h>
 
 #include "broker/features/replication/remote_topic.h"
 #include "broker/service/handles/conversions.h"
@@ -80,7 +79,6 @@ static struct client_producer_options options_convert(const struct broker_writer
             options->hashing == BROKER_KEY_HASH_JAVA ? CLIENT_HASH_JAVA : CLIENT_HASH_MURMUR3,
         .routing = options->uses_one_partition ? CLIENT_ROUTE_SINGLE : CLIENT_ROUTE_ROUND_ROBIN,
         .no_batching = !options->batches,
-        .batch_by_key = options->batches_by_key,
         .batch_messages_max = options->batch_messages_max,
         .batch_delay_us = options->batch_delay_us,
         .chunking = options->chunks,

@@ -2,11 +2,10 @@
 // object of a single part is written with one request; an upload starts when the first part is
 // full.
 #include <assert.h>
-#include <string.h>
 
 #include "broker/storage/objects/store.h"
 
-enum { SLOTS = 3, TAG_SIZE = 128 };
+enum { SLOTS = 3 };
 
 // A part. Its memory is reused for later parts.
 struct part {
